@@ -1,0 +1,3 @@
+module github.com/memsqs/memsqs/internal/simulation
+
+go 1.26.0

@@ -1,0 +1,3 @@
+module github.com/memsqs/memsqs/outbox
+
+go 1.26.0
