@@ -1,0 +1,74 @@
+// Package snsenvelope writes the JSON in which Amazon SNS delivers a message to a queue.
+package snsenvelope
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A Notification is a published message on its way to one subscription.
+type Notification struct {
+	MessageID      string
+	SequenceNumber string // only from a FIFO topic
+	TopicARN       string
+	Subject        string // optional
+	Message        string
+	Time           time.Time
+	Attributes     map[string]memsqs.Attribute
+
+	Endpoint         string // the start of the URLs; empty means a host that cannot exist
+	SubscriptionID   string // empty means a UUID of zeros
+	SignatureVersion string // empty means "1"
+}
+
+type envelope struct {
+	Type              string
+	MessageId         string
+	SequenceNumber    string `json:",omitempty"`
+	TopicArn          string
+	Subject           string `json:",omitempty"`
+	Message           string
+	Timestamp         string
+	SignatureVersion  string `json:",omitempty"`
+	Signature         []byte `json:",omitempty"`
+	SigningCertURL    string `json:",omitempty"`
+	UnsubscribeURL    string
+	MessageAttributes map[string]attribute `json:",omitempty"`
+}
+
+type attribute struct{ Type, Value string }
+
+// Body returns the body of the message in the queue. Its signature is a placeholder.
+func (n Notification) Body() string {
+	endpoint := cmp.Or(n.Endpoint, "https://sns.invalid")
+	subscription := n.TopicARN + ":" + cmp.Or(n.SubscriptionID, "00000000-0000-0000-0000-000000000000")
+	e := envelope{
+		Type:              "Notification",
+		MessageId:         n.MessageID,
+		SequenceNumber:    n.SequenceNumber,
+		TopicArn:          n.TopicARN,
+		Subject:           n.Subject,
+		Message:           n.Message,
+		Timestamp:         n.Time.UTC().Format("2006-01-02T15:04:05.000Z"),
+		UnsubscribeURL:    endpoint + "/?Action=Unsubscribe&SubscriptionArn=" + subscription,
+		MessageAttributes: make(map[string]attribute),
+	}
+	if n.SequenceNumber == "" { // FIFO topics do not sign
+		e.SignatureVersion = cmp.Or(n.SignatureVersion, "1")
+		e.Signature = []byte("memsqs does not sign messages")
+		e.SigningCertURL = endpoint + "/SimpleNotificationService-unsigned.pem"
+	}
+	for name, a := range n.Attributes {
+		e.MessageAttributes[name] = attribute{a.DataType, cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString(a.BinaryValue))}
+	}
+	var b bytes.Buffer
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false) // or a message full of markup would outgrow its queue
+	encoder.Encode(e)
+	return string(bytes.TrimSpace(b.Bytes()))
+}
