@@ -1,0 +1,87 @@
+package pubsub
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/memsqs/memsqs"
+)
+
+// KindAttribute is the attribute that has the [Kind] of a message.
+const KindAttribute = "kind"
+
+// A Kind names the messages whose body is a T in JSON. Senders and receivers share its
+// declaration, so the compiler checks that they use the same type:
+//
+//	const welcome pubsub.Kind[User] = "welcome"
+//
+// The empty Kind stands for messages without a [KindAttribute], such as the events of Amazon S3.
+type Kind[T any] string
+
+// Message returns a message of this kind, with v as its body. You can set its other fields before
+// you send it. Message fails if package encoding/json cannot encode v.
+func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
+	var body strings.Builder
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(&v); err != nil { // a pointer, to find a MarshalJSON of *T
+		return memsqs.SendInput{}, fmt.Errorf("pubsub: kind %q: %w", string(k), err)
+	}
+	in := memsqs.SendInput{
+		Body:       strings.TrimSuffix(body.String(), "\n"),
+		Attributes: make(map[string]memsqs.Attribute),
+	}
+	// JSON allows these two characters, but a body does not (rule 2.5).
+	in.Body = strings.ReplaceAll(in.Body, "\ufffe", `\ufffe`)
+	in.Body = strings.ReplaceAll(in.Body, "\uffff", `\uffff`)
+	if k != "" {
+		in.Attributes[KindAttribute] = memsqs.Attribute{DataType: "String", StringValue: string(k)}
+	}
+	return in, nil
+}
+
+// Route returns a route for [ByKind] that decodes the messages of this kind and calls handle.
+// A body that does not parse is a [Permanent] error. Fields that T does not have are ignored.
+func (k Kind[T]) Route(handle func(ctx context.Context, m memsqs.Message, v T) error) Route {
+	return Route{string(k), func(ctx context.Context, m memsqs.Message) error {
+		var v T
+		if err := json.Unmarshal([]byte(m.Body), &v); err != nil {
+			return Permanent(fmt.Errorf("pubsub: kind %q: cannot read the body as %T: %w", string(k), v, err))
+		}
+		return handle(ctx, m, v)
+	}}
+}
+
+// A Route is the handler for one kind of message. Use [Kind.Route] to create one.
+type Route struct {
+	kind   string
+	handle func(context.Context, memsqs.Message) error
+}
+
+// ByKind returns a Handler for a [Consumer] that passes each message to the route for its kind.
+//
+// If a kind has no route, or more than one, its messages fail with an ordinary error. They are
+// tried again, because a newer version of the program may be able to handle them.
+func ByKind(routes ...Route) func(context.Context, memsqs.Message) error {
+	byKind := make(map[string][]Route)
+	for _, r := range routes {
+		if r.handle != nil {
+			byKind[r.kind] = append(byKind[r.kind], r)
+		}
+	}
+	return func(ctx context.Context, m memsqs.Message) error {
+		kind := m.Attributes[KindAttribute].StringValue
+		switch found := byKind[kind]; {
+		case len(found) == 1:
+			return found[0].handle(ctx, m)
+		case len(found) > 1:
+			return fmt.Errorf("pubsub: kind %q has %d routes; give ByKind only one", kind, len(found))
+		case kind == "":
+			return fmt.Errorf("pubsub: the message has no attribute %q; create it with Kind.Message", KindAttribute)
+		default:
+			return fmt.Errorf("pubsub: unknown kind %.100q; give ByKind a route for it", kind)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package pubsub_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"math"
+	"math/big"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func ExampleKind() {
+	type User struct{ Name string }
+	const welcome pubsub.Kind[User] = "welcome"
+
+	ctx := context.Background()
+	q, _ := memsqs.NewQueue(memsqs.Config{})
+	in, err := welcome.Message(User{Name: "gopher"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	q.Send(ctx, in)
+
+	c := pubsub.Consumer{Queue: q, Handler: pubsub.ByKind(
+		welcome.Route(func(ctx context.Context, m memsqs.Message, u User) error {
+			fmt.Println("welcome,", u.Name)
+			return nil
+		}),
+	)}
+	c.Drain(ctx)
+	// Output: welcome, gopher
+}
+
+func requireTypedValueArrives[T any](t *testing.T, kind pubsub.Kind[T], v T) {
+	t.Helper()
+	q, err := memsqs.NewQueue(memsqs.Config{})
+	require.NoError(t, err)
+	in, err := kind.Message(v)
+	require.NoError(t, err)
+	_, err = q.Send(t.Context(), in)
+	require.NoError(t, err)
+	var got []T
+	handle := pubsub.ByKind(pubsub.Kind[T]("other").Route(nil), kind.Route(func(_ context.Context, _ memsqs.Message, v T) error {
+		got = append(got, v)
+		return nil
+	}))
+	require.NoError(t, handle(t.Context(), q.Peek(1)[0].Message))
+	require.Equal(t, []T{v}, got)
+}
+
+func TestTypedValuesArriveUnchanged(t *testing.T) {
+	requireTypedValueArrives(t, "text", "<\x00\\\ufffe\uffff\n😀")
+	requireTypedValueArrives(t, "bytes", []byte{0, 0xff})
+	requireTypedValueArrives(t, "nothing", struct{}{})
+	requireTypedValueArrives(t, "methods on the pointer", *big.NewInt(math.MaxInt64))
+	requireTypedValueArrives(t, "", 17)
+
+	_, err := pubsub.Kind[float64]("price").Message(math.NaN())
+	require.ErrorContains(t, err, `kind "price"`)
+}
+
+func TestByKindGivesUpOnlyBodiesThatDoNotParse(t *testing.T) {
+	accept := func(context.Context, memsqs.Message, int) error { return nil }
+	twice := pubsub.Kind[int]("twice").Route(accept)
+	handler := pubsub.ByKind(pubsub.Kind[int]("count").Route(accept), twice, twice, pubsub.Route{})
+	for kind, want := range map[pubsub.Kind[string]]struct{ receives, reason string }{
+		"count": {"1", "cannot read the body as int"},
+		"newer": {"3", `unknown kind "newer"`},
+		"twice": {"3", "has 2 routes"},
+		"":      {"3", `no attribute "kind"`},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dead, _ := memsqs.NewQueue(memsqs.Config{})
+			q, _ := memsqs.NewQueue(memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: 3})
+			in, _ := kind.Message("text")
+			_, err := q.Send(t.Context(), in)
+			require.NoError(t, err)
+			c := pubsub.Consumer{Queue: q, Handler: handler, Logger: slog.New(slog.DiscardHandler)}
+			require.NoError(t, c.Drain(t.Context()))
+			attributes := dead.Peek(1)[0].Attributes
+			require.Equal(t, want.receives, attributes[pubsub.DeadLetterReceiveCount].StringValue)
+			require.Contains(t, attributes[pubsub.DeadLetterReason].StringValue, want.reason)
+		})
+	}
+}
