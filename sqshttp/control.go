@@ -21,11 +21,8 @@ type done struct{ Now time.Time }
 
 // health answers a health check.
 func (c *call) health() *http.Response {
-	c.server.mu.Lock()
-	store := c.server.store
-	c.server.mu.Unlock()
 	var failure error
-	if store != nil {
+	if store := c.server.currentStore(); store != nil {
 		failure = store.Err()
 	}
 	for _, q := range c.server.Queues() {

@@ -3,9 +3,10 @@ package sqshttp
 import (
 	"errors"
 	"fmt"
-	"net/http"
+	"strings"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/query"
 )
 
 // An errorCode is one of the errors of SQS (rule 27.1).
@@ -52,6 +53,9 @@ var (
 	unavailable           = &errorCode{coral + "ServiceUnavailableException", "ServiceUnavailable", 503}
 	unknownOperation      = &errorCode{coral + "UnknownOperationException", "InvalidAction", 400}
 	unrecognizedClient    = &errorCode{coral + "UnrecognizedClientException", "InvalidClientTokenId", 403}
+
+	snsInvalidParameter = &errorCode{code: "InvalidParameter", status: 400}
+	snsTooManyEntries   = &errorCode{code: "TooManyEntriesInBatchRequest", status: 400}
 )
 
 func (c *errorCode) errorf(format string, args ...any) *apiError {
@@ -67,11 +71,31 @@ type apiError struct {
 func (e *apiError) Error() string { return e.code + ": " + e.message }
 
 // faultType says who caused the error: the sender or the receiver of the request.
-func (e *apiError) faultType() string {
-	if e.status >= http.StatusInternalServerError {
-		return "Receiver"
+func (e *apiError) faultType() string { return query.FaultType(e.status) }
+
+// refusal returns the answer for an error that refuses the call, or nil.
+func (c *call) refusal(err error) *apiError {
+	if e, ok := errors.AsType[*query.TooManyError](err); ok {
+		isBatch := e.Elements > 10 && (strings.HasSuffix(e.Parameter, "Entries") || strings.HasSuffix(e.Parameter, "Entry"))
+		switch {
+		case c.service == "sns" && isBatch:
+			return snsTooManyEntries.errorf("The batch request contains more entries than permissible.")
+		case c.service == "sns":
+			return snsInvalidParameter.errorf("%v", e)
+		case isBatch:
+			return batchTooLarge(e.Elements)
+		}
+		return invalidParameterValue.errorf("%v", e)
 	}
-	return "Sender"
+	if e, ok := errors.AsType[*query.Error](err); ok {
+		return &apiError{&errorCode{code: e.Code, status: e.Status}, e.Message}
+	}
+	refused, _ := errors.AsType[*apiError](err)
+	return refused
+}
+
+func batchTooLarge(entries int) *apiError {
+	return tooManyEntries.errorf("Maximum number of entries per request are 10. You have sent %d.", entries)
 }
 
 func missing(parameter string) *apiError {

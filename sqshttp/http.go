@@ -26,6 +26,7 @@ type call struct {
 	*http.Request
 	server    *Server
 	id        string
+	service   string // as signatures name it: "sqs", "sns", or one that the server refuses
 	operation string
 	region    string // of the client
 	origin    string // of the web page that makes the request, if it is in AllowedOrigins
@@ -123,7 +124,8 @@ func (s *Server) Do(r *http.Request) (*http.Response, error) {
 // the error.
 func (s *Server) answer(r *http.Request) (*http.Response, error) {
 	start := time.Now()
-	c := &call{Request: r, server: s, id: text.NewUUID(), region: cmp.Or(credentialOf(r).region(), s.opts.Region)}
+	region, _ := credentialOf(r).scope()
+	c := &call{Request: r, server: s, id: text.NewUUID(), service: "sqs", region: cmp.Or(region, s.opts.Region)}
 	contentType := strings.ToLower(r.Header.Get("Content-Type"))
 	c.query = r.Header.Get("X-Amz-Target") == "" && !strings.HasPrefix(contentType, "application/x-amz-json-")
 	if r.URL.Path == controlPath+"health" {
@@ -141,9 +143,12 @@ func (s *Server) answer(r *http.Request) (*http.Response, error) {
 		return c.metrics(), nil
 	default:
 		out, err = c.do()
+		if err != nil && c.otherService() != "" {
+			err = c.refuseService(c.otherService())
+		}
 	}
-	refused, ok := errors.AsType[*apiError](err)
-	if err != nil && !ok {
+	refused := c.refusal(err)
+	if err != nil && refused == nil {
 		refused = unavailable.errorf("The request was not finished: %v", err)
 	} else {
 		err = nil
@@ -180,11 +185,6 @@ func (c *call) do() (any, error) {
 	// a form unless the user says otherwise.
 	if strings.HasPrefix(c.Header.Get("Content-Type"), "application/x-www-form-urlencoded") && !bytes.HasPrefix(c.body, []byte("{")) {
 		c.query = true
-	}
-	if len(c.server.opts.Verify) > 0 {
-		if err := c.verify(); err != nil {
-			return nil, err
-		}
 	}
 	if c.query {
 		return c.doQuery()

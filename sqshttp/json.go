@@ -14,16 +14,24 @@ import (
 // This file has the protocol AWS JSON 1.0.
 
 func (c *call) doJSON() (any, error) {
-	if c.Method != http.MethodPost {
-		return nil, methodNotAllowed.errorf("The method of the request is %.20q; it must be POST.", c.Method)
-	}
 	target := c.Header.Get("X-Amz-Target")
 	name, ok := strings.CutPrefix(target, "AmazonSQS.")
 	do := operations[name]
+	if ok && do != nil {
+		c.operation = name
+	}
+	if err := c.verify(); err != nil {
+		return nil, err
+	}
+	if c.Method != http.MethodPost {
+		return nil, methodNotAllowed.errorf("The method of the request is %.20q; it must be POST.", c.Method)
+	}
+	if !ok && strings.Contains(target, ".") {
+		return nil, c.notServed("the operation", target)
+	}
 	if !ok || do == nil {
 		return nil, unknownOperation.errorf("There is no operation %.100q.", target)
 	}
-	c.operation = name
 	return do(c, c.decodeJSON)
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// query makes a call in the Query protocol.
-func query(t testing.TB, s *Server, path, form string) (status int, body string) {
+// postForm makes a call in the Query protocol.
+func postForm(t testing.TB, s *Server, path, form string) (status int, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), "POST", "http://sqs.test"+path, strings.NewReader(form))
 	require.NoError(t, err)
@@ -61,7 +61,7 @@ func TestQuery(t *testing.T) {
 		{"Action=ListMessageMoveTasks&SourceArn=" + arn("q"), `<ListMessageMoveTasksResultEntry><ApproximateNumberOfMessagesMoved>*</ListMessageMoveTasksResultEntry>`},
 		{"Action=DeleteQueue&QueueUrl=q", ""},
 	} {
-		status, body := query(t, s, "/", "Version=2012-11-05&AWSAccessKeyId=k&"+strings.ReplaceAll(c.form, "HANDLE", url.QueryEscape(handle)))
+		status, body := postForm(t, s, "/", "Version=2012-11-05&AWSAccessKeyId=k&"+strings.ReplaceAll(c.form, "HANDLE", url.QueryEscape(handle)))
 		require.Equal(t, http.StatusOK, status, body)
 		operation, _, _ := strings.Cut(strings.TrimPrefix(c.form, "Action="), "&")
 		result := "<" + operation + "Result>" + c.xml + "</" + operation + "Result>"
@@ -98,7 +98,7 @@ func TestQueryErrors(t *testing.T) {
 		{"/", "Action=SendMessageBatch&QueueUrl=q&SendMessageBatchRequestEntry.7.Id=a", 200, "SendMessageBatchRequestEntry.1.MessageBody"}, // rule 11.7
 		{"/", "Action=SendMessage&QueueUrl=q&MessageBody=%FF", 400, "<Code>InvalidMessageContents</Code>"},
 	} {
-		status, body := query(t, s, c.path, c.form)
+		status, body := postForm(t, s, c.path, c.form)
 		require.Equal(t, c.status, status, body)
 		require.Contains(t, body, c.xml)
 	}

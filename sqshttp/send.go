@@ -1,6 +1,7 @@
 package sqshttp
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/binary"
 	"errors"
@@ -208,11 +209,16 @@ func (c *call) sendInput(q memsqs.AnyQueue, m *message, prefix string) (msg mems
 	if err := c.checkMessageAttributes(m); err != nil {
 		return msg, err
 	}
-	msg.TraceHeader = m.MessageSystemAttributes[traceHeader].StringValue
-	if id := c.Header.Get("X-Amzn-Trace-Id"); msg.TraceHeader == "" && text.IndexDisallowed(id) < 0 { // rule 4.5
-		msg.TraceHeader = id
-	}
+	msg.TraceHeader = cmp.Or(m.MessageSystemAttributes[traceHeader].StringValue, c.traceHeader())
 	return msg, nil
+}
+
+// traceHeader returns the trace id of the request, if a message can contain it (rule 4.5).
+func (c *call) traceHeader() string {
+	if id := c.Header.Get("X-Amzn-Trace-Id"); text.IndexDisallowed(id) < 0 {
+		return id
+	}
+	return ""
 }
 
 // checkID returns an id, or refuses one that is given and not valid. An empty one is not.
@@ -307,7 +313,7 @@ func (c *call) checkBatch(ids []string) error {
 	case n == 0:
 		return emptyBatchRequest.errorf("There should be at least one %sRequestEntry in the request.", c.operation)
 	case n > 10:
-		return tooManyEntries.errorf("Maximum number of entries per request are 10. You have sent %d.", n)
+		return batchTooLarge(n)
 	}
 	for i, id := range ids {
 		if !isWord(id) || len(id) > 80 {

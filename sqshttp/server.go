@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/internal/service"
 )
 
 // Options configure a [Server]. The zero Options are the defaults.
@@ -73,7 +75,8 @@ type Server struct {
 	opts          Options
 	receivesEnded context.Context // done after EndReceives
 	endReceives   context.CancelFunc
-	plan          fault.Plan // which calls fail
+	plan          fault.Plan                      // which calls fail
+	sns           atomic.Pointer[service.Service] // set by Mount
 
 	gcMu   sync.Mutex // guards lastGC
 	lastGC time.Time  // when checkMemory ran the garbage collector
@@ -167,9 +170,12 @@ func (s *Server) Queues() []memsqs.AnyQueue {
 	return all
 }
 
-// Reset removes all queues and ends all failures. It closes the queues that clients have created. The queues that were
+// Reset removes all queues and topics, and ends all failures. It closes the queues that clients have created. The queues that were
 // added stay open.
 func (s *Server) Reset() {
+	if sns := s.mounted(); sns != nil {
+		sns.Reset()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range s.queues {

@@ -28,12 +28,12 @@ func credentialOf(r *http.Request) credential {
 	return ""
 }
 
-// region returns the region of the client, or "".
-func (c credential) region() string {
-	if part := strings.Split(string(c), "/"); len(part) == 5 {
-		return part[2]
+// scope returns the region of the client and the service that it calls, or empty strings.
+func (c credential) scope() (region, service string) {
+	if part := strings.SplitN(string(c), "/", 6); len(part) == 5 {
+		return part[2], part[3]
 	}
-	return ""
+	return "", ""
 }
 
 const (
@@ -44,6 +44,9 @@ const (
 // verify refuses a request without a valid signature. The signature is in the Authorization
 // header or, if the request is presigned, in the URL.
 func (c *call) verify() error {
+	if len(c.server.opts.Verify) == 0 {
+		return nil
+	}
 	query := c.URL.Query()
 	header := c.Header.Get("Authorization")
 	var date, signedHeaders, signature string
@@ -80,8 +83,8 @@ func (c *call) verify() error {
 	if secret == "" {
 		return unrecognizedClient.errorf("The security token included in the request is invalid.")
 	}
-	if scope[1] != date[:8] || scope[3] != "sqs" || scope[4] != "aws4_request" {
-		return invalidSignature.errorf("Credential should be scoped to %s/%s/sqs/aws4_request.", date[:8], scope[2])
+	if scope[1] != date[:8] || scope[3] != c.service || scope[4] != "aws4_request" {
+		return invalidSignature.errorf("Credential should be scoped to %s/%s/%s/aws4_request.", date[:8], scope[2], c.service)
 	}
 	if now := c.server.now(); now.Sub(signedAt) > expires || signedAt.Sub(now) > 15*time.Minute {
 		return invalidSignature.errorf("Signature expired or not yet current: it is of %s, and it is now %s.", date, now.UTC().Format(dateFormat))

@@ -20,6 +20,7 @@ type Store interface {
 	Remove(name string) error
 
 	// SetMetadata saves a text with a queue. Metadata returns these texts by the names of the queues.
+	// A server with topics also saves and removes texts under names that begin with "sns:".
 	SetMetadata(queue, text string) error
 	Metadata() map[string]string
 
@@ -36,12 +37,22 @@ type metadata struct {
 // Restore opens the queues that an earlier run has left in a store, with their messages, attributes and tags. From then on,
 // the server keeps the queues of its clients there. Call it before clients use the server.
 func (s *Server) Restore(store Store) error {
+	if err := s.restoreQueues(store); err != nil {
+		return err
+	}
+	return s.restoreSNS()
+}
+
+func (s *Server) restoreQueues(store Store) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.store = store
 	all := store.Metadata()
 	policies := make(map[string]string) // by source queue; the dead-letter queues must be open first
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if strings.HasPrefix(name, snsPrefix) {
+			continue
+		}
 		var m metadata
 		if err := json.Unmarshal([]byte(all[name]), &m); err != nil {
 			return fmt.Errorf("sqshttp: the metadata of queue %s: %w", name, err)
@@ -115,4 +126,41 @@ func (c *call) save(q *queue) error {
 		return c.queueError(err)
 	}
 	return nil
+}
+
+// snsPrefix begins the names under which a store has the texts of package snshttp. The name of a
+// queue cannot contain a colon.
+const snsPrefix = "sns:"
+
+// currentStore returns the store, or nil.
+func (s *Server) currentStore() Store {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.store
+}
+
+// restoreSNS restores the topics, once the server has both a store and the service.
+func (s *Server) restoreSNS() error {
+	store, sns := s.currentStore(), s.mounted()
+	if store == nil || sns == nil {
+		return nil
+	}
+	saved := make(map[string]string)
+	for name, text := range store.Metadata() {
+		if key, ok := strings.CutPrefix(name, snsPrefix); ok {
+			saved[key] = text
+		}
+	}
+	return sns.Restore(saved)
+}
+
+func (s *Server) saveSNS(key, text string) error {
+	switch store := s.currentStore(); {
+	case store == nil:
+		return nil
+	case text == "":
+		return store.Remove(snsPrefix + key)
+	default:
+		return store.SetMetadata(snsPrefix+key, text)
+	}
 }

@@ -57,6 +57,7 @@ type config struct {
 	origins     []string
 	hosts       []string
 	logLevel    slog.Level
+	version     bool
 }
 
 // flags returns the flags that set c. The manual describes them.
@@ -80,6 +81,7 @@ func (c *config) flags() *flag.FlagSet {
 	flags.BoolVar(&c.relaxed, "relaxed", false, "")
 	flags.Int64Var(&c.maxMemory, "max-memory", 1024, "")
 	flags.TextVar(&c.logLevel, "log-level", slog.LevelWarn, "")
+	flags.BoolVar(&c.version, "version", false, "")
 	return flags
 }
 
@@ -116,6 +118,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	c.control = c.control || c.manualClock
 	if errors.Is(err, flag.ErrHelp) {
 		io.WriteString(stdout, manual)
+		return 0
+	}
+	if err == nil && c.version {
+		fmt.Fprintln(stdout, "memsqs", version())
 		return 0
 	}
 	if err == nil && flags.NArg() > 0 {
@@ -174,6 +180,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	fmt.Fprintf(stderr, "memsqs: stopped; %d messages are in %s\n", messages, c.dataFile)
 	return 0
+}
+
+// version returns the versions of the module and of Go with which the program was built.
+func version() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "(unknown)"
+	}
+	return info.Main.Version + " " + info.GoVersion
 }
 
 // newServer returns a server with the queues of the configuration, and their names.

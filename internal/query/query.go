@@ -1,0 +1,82 @@
+// Package query has the Query protocol of AWS, for packages sqshttp and snshttp. A request is a
+// form, and a reply is XML.
+//
+// Inputs and outputs are structs. Their fields are strings, ints, bools, byte slices, lists, maps
+// with string keys, structs, and pointers to these. The tag `query:"name"` renames a field.
+package query
+
+import (
+	"net/http"
+	"reflect"
+	"strings"
+)
+
+// A Protocol is the variant of the Query protocol that a service uses.
+type Protocol int
+
+const (
+	SQS Protocol = iota // lists and maps are flat, as in Tag.1.Key
+	SNS                 // lists have members and maps have entries, as in Tags.member.1.Key
+)
+
+func (p Protocol) namespace() string {
+	if p == SNS {
+		return "http://sns.amazonaws.com/doc/2010-03-31/"
+	}
+	return "http://queue.amazonaws.com/doc/2012-11-05/"
+}
+
+// An Error is the answer to a call that is refused.
+type Error struct {
+	Status  int // of the HTTP response
+	Code    string
+	Message string
+}
+
+func (e *Error) Error() string { return e.Code + ": " + e.Message }
+
+// FaultType says who has caused an error with this status: the sender or the receiver of the request.
+func FaultType(status int) string {
+	if status >= http.StatusInternalServerError {
+		return "Receiver"
+	}
+	return "Sender"
+}
+
+// A codec reads the input and writes the output of an operation.
+type codec struct {
+	protocol  Protocol
+	operation string
+}
+
+// name returns the name that a field has in the protocol. In SQS, each element of a list or a map
+// has the name in singular (rule 24.3).
+func (c codec) name(f reflect.StructField) string {
+	switch k := f.Type.Kind(); {
+	case f.Tag.Get("query") != "":
+		return f.Tag.Get("query")
+	case c.protocol == SNS:
+	case f.Name == "Entries":
+		return c.operation + "RequestEntry"
+	case f.Name == "Successful" || f.Name == "Results":
+		return c.operation + "ResultEntry"
+	case f.Name == "Failed":
+		return "BatchResultErrorEntry"
+	case f.Name == "Actions":
+		return "ActionName"
+	case k == reflect.Map || k == reflect.Slice:
+		return strings.TrimSuffix(f.Name, "s")
+	}
+	return f.Name
+}
+
+// mapNames returns what the keys and values of a map are called.
+func (c codec) mapNames(name string) (key, value string) {
+	switch {
+	case c.protocol == SNS && name != "MessageAttributes":
+		return "key", "value"
+	case strings.HasPrefix(name, "Tag"):
+		return "Key", "Value"
+	}
+	return "Name", "Value"
+}

@@ -1,0 +1,96 @@
+package sqshttp
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/memsqs/memsqs/internal/query"
+	"github.com/memsqs/memsqs/internal/service"
+)
+
+// This file has the requests for other services than SQS.
+
+// Mount is for package snshttp, which calls it to serve topics. Use that package instead.
+func (s *Server) Mount(sns service.Service) error {
+	if sns == nil {
+		return errors.New("sqshttp: the service is nil")
+	}
+	sns.Start(service.Host{
+		Region:      s.opts.Region,
+		Account:     s.opts.Account,
+		Logger:      s.opts.Logger,
+		Now:         s.now,
+		Plan:        &s.plan,
+		Queue:       s.Queue,
+		Save:        s.saveSNS,
+		CheckMemory: func(int) error { return s.checkMemory(s.opts.MaxMemory) },
+	})
+	if !s.sns.CompareAndSwap(nil, &sns) {
+		return errors.New("sqshttp: the server already serves topics")
+	}
+	return s.restoreSNS()
+}
+
+// mounted returns the service that Mount has added, or nil.
+func (s *Server) mounted() service.Service {
+	if sns := s.sns.Load(); sns != nil {
+		return *sns
+	}
+	return nil
+}
+
+// serviceOf returns the service that a form is for. Both have AddPermission and RemovePermission.
+func (c *call) serviceOf(form *query.Form) string {
+	version, _ := form.Get("Version")
+	_, hasTopic := form.Get("TopicArn")
+	isSQS := operations[c.operation] != nil
+	sns := c.server.mounted()
+	if hasTopic && strings.HasSuffix(c.operation, "Permission") || !isSQS && (version == "2010-03-31" || sns != nil && sns.Has(c.operation)) {
+		return "sns"
+	}
+	return "sqs"
+}
+
+func (c *call) doSNS(form *query.Form) (any, error) {
+	sns := c.server.mounted()
+	if sns == nil || !sns.Has(c.operation) {
+		return nil, c.notServed("the SNS action", c.operation)
+	}
+	if err := c.Context().Err(); err != nil {
+		return nil, err
+	}
+	out, err := sns.Do(c.Context(), &service.Call{
+		Operation:   c.operation,
+		Region:      c.region,
+		Endpoint:    c.endpoint(),
+		TraceHeader: c.traceHeader(),
+		Decode:      func(in any) error { return query.SNS.Decode(form, in) },
+	})
+	return out, injectedError(err)
+}
+
+// otherService returns the service for which a request is signed, unless the server has that
+// service or the operation. Tools such as Postman sign calls of SQS with any name.
+func (c *call) otherService() string {
+	_, name := credentialOf(c.Request).scope()
+	if name == "sqs" || name == "sns" || c.service == "sns" || operations[c.operation] != nil {
+		return ""
+	}
+	return name
+}
+
+// refuseService refuses a request for another service, in a form that its clients can read.
+func (c *call) refuseService(name string) error {
+	c.service = name
+	c.query = name == "s3" || c.query && c.operation != ""
+	return c.notServed("the service", name)
+}
+
+// notServed is the error for a service or an operation that the server does not have.
+func (c *call) notServed(kind, name string) *apiError {
+	served := "Amazon SQS, and topics of Amazon SNS that deliver to queues"
+	if c.server.mounted() == nil {
+		served = "Amazon SQS; package snshttp adds topics of Amazon SNS"
+	}
+	return unknownOperation.errorf("memsqs does not serve %s %.100q. It serves %s.", kind, name, served)
+}
