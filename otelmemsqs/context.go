@@ -3,8 +3,11 @@ package otelmemsqs
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"go.opentelemetry.io/contrib/propagators/aws/xray"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/baggage"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
@@ -12,19 +15,23 @@ import (
 )
 
 const (
-	attributeName = "traceparent"
-	awsHeader     = "X-Amzn-Trace-Id" // the name that package xray has for the AWSTraceHeader
+	parentName  = "traceparent"
+	stateName   = "tracestate"
+	baggageName = "baggage"
+	awsHeader   = "X-Amzn-Trace-Id" // the name that package xray has for the AWSTraceHeader
 
-	attributeSize = len(attributeName) + len("String") + 55
 	maxAttributes = 10
 	maxSize       = 1 << 20 // of a message, and of a batch
+
+	// Trace state and baggage leave room for the two attributes that explain a dead letter.
+	maxWithOptional = maxAttributes - 2
 )
 
-// Inject puts the trace context of ctx into a message, so that its receivers can continue the
-// trace. [Telemetry.Sender] does it with the ctx of each send. Call Inject yourself if you create a
-// message in one request and send it later.
+// Inject puts the trace context and the baggage of ctx into a message, so that its receivers can
+// continue the trace. [Telemetry.Sender] does it with the ctx of each send. Call Inject yourself if
+// you create a message in one request and send it later.
 //
-// If the message has a trace context already, or ctx has none, Inject does nothing.
+// If the message has a trace context already, Inject does nothing.
 func Inject(ctx context.Context, in *memsqs.SendInput) {
 	batch := []memsqs.SendInput{*in}
 	inject(ctx, batch, maxSize)
@@ -33,44 +40,84 @@ func Inject(ctx context.Context, in *memsqs.SendInput) {
 
 // inject is Inject for the messages of a batch. Each can have maxMessageSize bytes.
 func inject(ctx context.Context, batch []memsqs.SendInput, maxMessageSize int) {
-	if !trace.SpanContextFromContext(ctx).IsValid() {
+	if !trace.SpanContextFromContext(ctx).IsValid() && baggage.FromContext(ctx).Len() == 0 {
 		return
 	}
-	carrier := make(propagation.MapCarrier)
-	propagation.TraceContext{}.Inject(ctx, carrier)
-	xray.Propagator{}.Inject(ctx, carrier)
+	fields := make(propagation.MapCarrier)
+	otel.GetTextMapPropagator().Inject(ctx, fields) // decides whether baggage leaves the process
+	propagation.TraceContext{}.Inject(ctx, fields)
+	xray.Propagator{}.Inject(ctx, fields)
 	room := maxSize
 	for i := range batch {
 		room -= batch[i].Size()
 	}
 	for i := range batch {
 		in := &batch[i]
-		if _, ok := in.Attributes[attributeName]; ok || in.TraceHeader != "" {
+		if creationContext(in).IsValid() {
 			continue
 		}
-		if len(in.Attributes) == maxAttributes || room < attributeSize || in.Size()+attributeSize > maxMessageSize {
-			in.TraceHeader = carrier[awsHeader]
-			continue
-		}
-		room -= attributeSize
 		in.Attributes = maps.Clone(in.Attributes) // which belongs to the caller
-		if in.Attributes == nil {
-			in.Attributes = make(map[string]memsqs.Attribute)
+		add := func(name string, most int) bool {
+			size := len(name) + len("String") + len(fields[name])
+			_, taken := in.Attributes[name]
+			if fields[name] == "" || taken || len(in.Attributes) >= most || size > min(room, maxMessageSize-in.Size()) {
+				return false
+			}
+			if in.Attributes == nil {
+				in.Attributes = make(map[string]memsqs.Attribute)
+			}
+			in.Attributes[name] = memsqs.Attribute{DataType: "String", StringValue: fields[name]}
+			room -= size
+			return true
 		}
-		in.Attributes[attributeName] = memsqs.Attribute{DataType: "String", StringValue: carrier[attributeName]}
+		if add(parentName, maxAttributes) {
+			add(stateName, maxWithOptional)
+		} else if in.TraceHeader == "" {
+			in.TraceHeader = fields[awsHeader]
+		}
+		add(baggageName, maxWithOptional)
 	}
 }
 
-// Extract returns ctx with the trace context of a message: its attribute "traceparent", or else its AWSTraceHeader. Use it if you receive
-// messages without a [pubsub.Consumer]. If the message has no trace context, Extract returns ctx.
-func Extract(ctx context.Context, m memsqs.Message) context.Context {
-	if m.Attributes[attributeName].StringValue == "" && m.TraceHeader == "" {
-		return ctx
-	}
-	carrier := propagation.MapCarrier{attributeName: m.Attributes[attributeName].StringValue, awsHeader: m.TraceHeader}
-	extracted := propagation.TraceContext{}.Extract(ctx, carrier)
-	if trace.SpanContextFromContext(extracted).Equal(trace.SpanContextFromContext(ctx)) {
-		extracted = xray.Propagator{}.Extract(ctx, carrier)
-	}
-	return extracted
+// creationContext returns the trace context that a message has before it is sent. It can be invalid.
+func creationContext(in *memsqs.SendInput) trace.SpanContext {
+	_, sender := extract(context.Background(), in.Attributes, in.TraceHeader)
+	return sender
 }
+
+// Extract returns ctx with the trace context and the baggage of a message. Use it if you receive
+// messages without a [pubsub.Consumer]. If the message has no trace context, the span of ctx stays.
+func Extract(ctx context.Context, m memsqs.Message) context.Context {
+	ctx, sender := extract(ctx, m.Attributes, m.TraceHeader)
+	if sender.IsValid() {
+		return trace.ContextWithRemoteSpanContext(ctx, sender)
+	}
+	return ctx
+}
+
+// extract returns ctx with the baggage of a message, and the trace context of its sender.
+func extract(ctx context.Context, attributes map[string]memsqs.Attribute, traceHeader string) (context.Context, trace.SpanContext) {
+	var sender trace.SpanContext
+	if len(attributes) > 0 {
+		found := otel.GetTextMapPropagator().Extract(context.Background(), attributeCarrier(attributes))
+		sender = trace.SpanContextFromContext(propagation.TraceContext{}.Extract(found, attributeCarrier(attributes)))
+		if b := baggage.FromContext(found); b.Len() > 0 {
+			ctx = baggage.ContextWithBaggage(ctx, b)
+		}
+	}
+	if !sender.IsValid() && traceHeader != "" {
+		// AWS Lambda sends Sampled=0 when X-Ray is off. Such a parent would switch off our spans.
+		found := xray.Propagator{}.Extract(context.Background(), propagation.MapCarrier{awsHeader: traceHeader})
+		if aws := trace.SpanContextFromContext(found); aws.IsSampled() {
+			sender = aws
+		}
+	}
+	return ctx, sender
+}
+
+// An attributeCarrier is a [propagation.TextMapCarrier] for reading the attributes of a message.
+type attributeCarrier map[string]memsqs.Attribute
+
+func (c attributeCarrier) Get(name string) string { return c[name].StringValue }
+func (c attributeCarrier) Keys() []string         { return slices.Collect(maps.Keys(c)) }
+func (c attributeCarrier) Set(string, string)     {}

@@ -18,7 +18,12 @@
 // # Traces
 //
 // The trace context travels in the message attribute "traceparent", as in a header of HTTP. A message can have ten attributes and 1 MiB. If
-// there is no room, the context travels in the AWSTraceHeader instead. [Extract] reads both.
+// there is no room, the context travels in the AWSTraceHeader instead. [Extract] reads both,
+// and the attributes that the global propagator knows. It ignores an AWSTraceHeader that is not
+// sampled, because AWS Lambda adds one to each message even when X-Ray is off.
+//
+// The attributes "tracestate" and "baggage" follow if the message then has at most eight attributes.
+// Baggage travels only if the global propagator includes it; see [otel.SetTextMapPropagator].
 //
 // # Costs
 //
@@ -150,7 +155,8 @@ func attributes(name string, queue any, operation string, operationType attribut
 	return []attribute.KeyValue{system, semconv.MessagingDestinationName(name), semconv.MessagingOperationName(operation), operationType}
 }
 
-// errorType returns the attribute error.type: the error of package memsqs that err matches, or else its type.
+// errorType returns the attribute error.type: the error of package memsqs that err matches,
+// the error code of AWS, or else the type of err.
 func errorType(err error) attribute.KeyValue {
 	if err == errPanic {
 		return semconv.ErrorTypeKey.String("panic")
@@ -158,7 +164,16 @@ func errorType(err error) attribute.KeyValue {
 	if refused, ok := errors.AsType[*memsqs.Error](err); ok {
 		return semconv.ErrorTypeKey.String(refused.Code.Error())
 	}
+	if api, ok := errors.AsType[apiError](err); ok && api.ErrorCode() != "" {
+		return semconv.ErrorTypeKey.String(api.ErrorCode())
+	}
 	return semconv.ErrorType(err)
+}
+
+// An apiError is an error of the AWS SDK, which this module does not import.
+type apiError interface {
+	error
+	ErrorCode() string
 }
 
 // withError returns the attributes of an operation that has failed.
@@ -179,11 +194,11 @@ func end(span trace.Span, err error) {
 var buckets = metric.WithExplicitBucketBoundaries(0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10)
 
 // Sender returns a queue that sends to the given one, with a span for each call. Its name appears
-// in spans and metrics. The messages carry the context of the span, unless they have one already
-// (see [Inject]).
+// in spans and metrics. The messages carry the context of the span. If a message has a context
+// already (see [Inject]), it keeps that context, and the span links to it.
 //
-// The context makes a message up to 72 bytes larger. If your queue on Amazon SQS has a
-// MaximumMessageSize of less than 1 MiB, leave room for it.
+// The context adds 72 bytes to a message, plus trace state and baggage. If your queue on Amazon SQS
+// has a MaximumMessageSize of less than 1 MiB, leave room for it.
 //
 // The metrics are messaging.client.sent.messages and messaging.client.operation.duration.
 func (t Telemetry) Sender(name string, queue pubsub.Sender) pubsub.Sender {
@@ -224,7 +239,9 @@ func (s *sender) Send(ctx context.Context, in memsqs.SendInput) (result memsqs.S
 	batch := []memsqs.SendInput{in}
 	err = s.trace(ctx, batch, func(ctx context.Context) error {
 		result, err = s.Sender.Send(ctx, batch[0])
-		trace.SpanFromContext(ctx).SetAttributes(semconv.MessagingMessageID(result.MessageID))
+		if err == nil {
+			trace.SpanFromContext(ctx).SetAttributes(semconv.MessagingMessageID(result.MessageID))
+		}
 		return err
 	})
 	return result, err
@@ -244,7 +261,16 @@ func (s *sender) SendBatch(ctx context.Context, in []memsqs.SendInput) (results 
 // trace calls send in a span whose context the messages carry.
 func (s *sender) trace(ctx context.Context, batch []memsqs.SendInput, send func(context.Context) error) error {
 	start := time.Now()
-	ctx, span := s.tracer.Start(ctx, s.name, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(s.attributes...))
+	var links []trace.Link
+	kind := trace.SpanKindClient // by the conventions, unless a message carries the span's context
+	for i := range batch {
+		if created := creationContext(&batch[i]); created.IsValid() {
+			links = append(links, trace.Link{SpanContext: created})
+		} else {
+			kind = trace.SpanKindProducer
+		}
+	}
+	ctx, span := s.tracer.Start(ctx, s.name, trace.WithSpanKind(kind), trace.WithAttributes(s.attributes...), trace.WithLinks(links...))
 	maxMessageSize := maxSize
 	if q, ok := s.Sender.(memsqs.AnyQueue); ok {
 		maxMessageSize = q.Config().MaxMessageSize
@@ -256,36 +282,58 @@ func (s *sender) trace(ctx context.Context, batch []memsqs.SendInput, send func(
 	if err != nil {
 		set = withError(s.attributes, err)
 	}
-	s.sent.Add(ctx, int64(len(batch)), set)
 	s.duration.Record(ctx, time.Since(start).Seconds(), set)
+	rest := len(batch)
+	if partial, ok := errors.AsType[*memsqs.BatchError](err); ok {
+		for _, err := range partial.Failed {
+			s.sent.Add(ctx, 1, withError(s.attributes, err))
+		}
+		rest, set = rest-len(partial.Failed), s.succeeded
+	}
+	s.sent.Add(ctx, int64(rest), set)
 	return err
 }
 
 // Instrument adds traces and metrics to a Consumer that does not run yet. The name of its queue appears in spans and metrics.
+// Set the Handler and the Hooks first, because Instrument wraps them.
 //
 // Each call of the handler has a span, with a link to the span that sent the message. The sending span is also the parent, unless the context of
-// Run has a span.
+// Run has a span. The handler's context has the baggage of the message.
 //
-// The metrics are messaging.client.consumed.messages and messaging.process.duration.
+// The metrics are messaging.client.consumed.messages, messaging.process.duration and
+// memsqs.consumer.dead_lettered.
 func (t Telemetry) Instrument(name string, c *pubsub.Consumer) {
-	tracer, handler, received := t.tracer(), c.Handler, c.Hooks.Received
+	tracer, handler, hooks := t.tracer(), c.Handler, c.Hooks
 	processing := attributes(name, c.Queue, "process", semconv.MessagingOperationTypeProcess)
 	receiving := metric.WithAttributeSet(attribute.NewSet(attributes(name, c.Queue, "receive", semconv.MessagingOperationTypeReceive)...))
 	succeeded := metric.WithAttributeSet(attribute.NewSet(processing...))
 	consumed, err1 := t.meter().Int64Counter("messaging.client.consumed.messages", metric.WithUnit("{message}"), metric.WithDescription("Messages that the program has received."))
 	duration, err2 := t.meter().Float64Histogram("messaging.process.duration", metric.WithUnit("s"), metric.WithDescription("Duration of handlers."), buckets)
-	handle(err1, err2)
+	dead, err3 := t.meter().Int64Counter("memsqs.consumer.dead_lettered", metric.WithUnit("{message}"), metric.WithDescription("Messages that a Consumer has put into the dead-letter queue."))
+	handle(err1, err2, err3)
+	queue := metric.WithAttributes(semconv.MessagingDestinationName(name))
+	dead.Add(context.Background(), 0, queue) // so that the first dead letter is an increase
 
 	c.Hooks.Received = func(msgs []memsqs.Message, took time.Duration) {
 		consumed.Add(context.Background(), int64(len(msgs)), receiving)
-		if received != nil {
-			received(msgs, took)
+		if hooks.Received != nil {
+			hooks.Received(msgs, took)
 		}
+	}
+	c.Hooks.DeadLettered = func(m memsqs.Message, err error) {
+		dead.Add(context.Background(), 1, queue)
+		if hooks.DeadLettered != nil {
+			hooks.DeadLettered(m, err)
+		}
+	}
+	if handler == nil {
+		return // Run refuses the Consumer
 	}
 	c.Handler = func(ctx context.Context, m memsqs.Message) (err error) {
 		start := time.Now()
 		options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(processing...), trace.WithAttributes(semconv.MessagingMessageID(m.ID))}
-		if sender := trace.SpanContextFromContext(Extract(context.Background(), m)); sender.IsValid() {
+		ctx, sender := extract(ctx, m.Attributes, m.TraceHeader)
+		if sender.IsValid() {
 			options = append(options, trace.WithLinks(trace.Link{SpanContext: sender}))
 			if !trace.SpanContextFromContext(ctx).IsValid() {
 				ctx = trace.ContextWithRemoteSpanContext(ctx, sender)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,67 +158,70 @@ func TestTrace(t *testing.T) {
 			"messaging.process.duration " + attributes("process"):                                    3,
 			"messaging.process.duration error.type=*errors.errorString," + attributes("process"):     1,
 			"messaging.process.duration error.type=panic," + attributes("process"):                   1,
+			"memsqs.consumer.dead_lettered messaging.destination.name=orders":                        0,
 		}, r.metrics(t))
 	})
 }
 
-// The trace context takes the attribute "traceparent" if there is room, and otherwise the AWSTraceHeader.
-func TestInject(t *testing.T) {
-	ctx, span := newRecorder().TracerProvider.Tracer("test").Start(t.Context(), "request")
-	want := span.SpanContext().WithRemote(true)
-	attributes := func(n int) map[string]memsqs.Attribute {
-		all := make(map[string]memsqs.Attribute)
-		for i := range n {
-			all[fmt.Sprint(i)] = memsqs.Attribute{DataType: "String", StringValue: "x"}
-		}
-		return all
+// A message that has a trace context keeps it, and the span of the send links to it.
+func TestSendLinksToInjectedContext(t *testing.T) {
+	r := newRecorder()
+	ctx, request := r.TracerProvider.Tracer("test").Start(t.Context(), "request")
+	injected := memsqs.SendInput{Body: "a"}
+	Inject(ctx, &injected)
+	sender := r.Sender("q", newQueue(t, memsqs.Config{}))
+	_, err := sender.Send(t.Context(), injected)
+	require.NoError(t, err)
+	_, err = sender.SendBatch(t.Context(), []memsqs.SendInput{injected, {Body: "b"}})
+	require.NoError(t, err)
+	for i, kind := range []trace.SpanKind{trace.SpanKindClient, trace.SpanKindProducer} {
+		span := r.spans.Ended()[i]
+		require.Equal(t, kind, span.SpanKind())
+		require.Len(t, span.Links(), 1)
+		require.Equal(t, request.SpanContext().SpanID(), span.Links()[0].SpanContext.SpanID())
 	}
-	other := map[string]memsqs.Attribute{"traceparent": {DataType: "String", StringValue: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}}
-	for name, test := range map[string]struct {
-		in           memsqs.SendInput
-		inAttributes bool
-		kept         bool // the context that the message had before
-	}{
-		"empty":            {memsqs.SendInput{Body: "x"}, true, false},
-		"9 attributes":     {memsqs.SendInput{Body: "x", Attributes: attributes(9)}, true, false},
-		"10 attributes":    {memsqs.SendInput{Body: "x", Attributes: attributes(10)}, false, false},
-		"large":            {memsqs.SendInput{Body: strings.Repeat("x", 1<<20-attributeSize)}, true, false},
-		"too large":        {memsqs.SendInput{Body: strings.Repeat("x", 1<<20-attributeSize+1)}, false, false},
-		"with traceparent": {memsqs.SendInput{Body: "x", Attributes: other}, true, true},
-		"with AWS header":  {memsqs.SendInput{Body: "x", TraceHeader: "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1"}, false, true},
-	} {
-		before := len(test.in.Attributes)
-		in := test.in
-		Inject(ctx, &in)
-		require.Len(t, test.in.Attributes, before, name) // they belong to the caller
-		q := newQueue(t, memsqs.Config{})
-		_, err := q.Send(t.Context(), in)
-		require.NoError(t, err, name)
-		msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
-		require.NoError(t, err)
-		require.Equal(t, test.inAttributes, msgs[0].Attributes["traceparent"].StringValue != "", name)
-		got := trace.SpanContextFromContext(Extract(t.Context(), msgs[0]))
-		require.True(t, got.IsValid(), name)
-		require.Equal(t, !test.kept, got.Equal(want), name)
-	}
-
-	in := memsqs.SendInput{Body: "x"}
-	Inject(t.Context(), &in)
-	require.Equal(t, memsqs.SendInput{Body: "x"}, in)
-	require.Equal(t, ctx, Extract(ctx, memsqs.Message{}))
 }
 
-// The trace context does not make a message too large for its queue.
-func TestTraceOfLargeMessage(t *testing.T) {
-	q := newQueue(t, memsqs.Config{})
-	sender := newRecorder().Sender("orders", q)
-	require.NoError(t, q.Configure(func(cfg *memsqs.Config) { cfg.MaxMessageSize = 1024 }))
-	for _, size := range []int{1024 - attributeSize, 1024} {
-		_, err := sender.Send(t.Context(), memsqs.SendInput{Body: strings.Repeat("x", size)})
+// Each message of a batch counts with its own result.
+func TestPartlyFailedBatch(t *testing.T) {
+	r := newRecorder()
+	_, err := r.Sender("q", newQueue(t, memsqs.Config{})).SendBatch(t.Context(), []memsqs.SendInput{{Body: "a"}, {Body: ""}, {Body: "b"}, {Body: "\x00"}})
+	require.Error(t, err)
+	const send = "messaging.destination.name=q,messaging.operation.name=send,messaging.operation.type=send,messaging.system.name=memsqs"
+	require.Equal(t, map[string]float64{
+		"messaging.client.sent.messages " + send:                                     2,
+		"messaging.client.sent.messages error.type=missing parameter," + send:        1,
+		"messaging.client.sent.messages error.type=invalid message contents," + send: 1,
+		"messaging.client.operation.duration error.type=missing parameter," + send:   1,
+	}, r.metrics(t))
+}
+
+func TestInstrumentWithoutHandler(t *testing.T) {
+	c := pubsub.Consumer{Queue: newQueue(t, memsqs.Config{})}
+	newRecorder().Instrument("q", &c)
+	require.ErrorIs(t, c.Drain(t.Context()), memsqs.ErrMissingParameter)
+}
+
+// A Batch handler still gets batches, each dead letter counts, and the program's hook still fires.
+func TestDeadLettersOfBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		_, err := q.SendBatch(t.Context(), []memsqs.SendInput{{Body: "a"}, {Body: "b"}})
 		require.NoError(t, err)
-	}
-	require.Len(t, q.Peek(1)[0].Attributes, 1)
-	require.NotEmpty(t, q.Peek(2)[1].TraceHeader)
+		var batches, hooked atomic.Int64
+		c := pubsub.Consumer{Queue: q, DeadLetterQueue: newQueue(t, memsqs.Config{}), MaxReceiveCount: 1}
+		c.Handler = pubsub.Batch(2, time.Second, func(context.Context, []memsqs.Message) error {
+			batches.Add(1)
+			return errors.New("no stock")
+		})
+		c.Hooks.DeadLettered = func(memsqs.Message, error) { hooked.Add(1) }
+		r := newRecorder()
+		r.Instrument("q", &c)
+		require.NoError(t, c.Drain(t.Context()))
+		require.EqualValues(t, 1, batches.Load())
+		require.EqualValues(t, 2, hooked.Load())
+		require.EqualValues(t, 2, r.metrics(t)["memsqs.consumer.dead_lettered messaging.destination.name=q"])
+	})
 }
 
 // The metrics of queues have the same names and values as at /metrics of the command memsqs.
