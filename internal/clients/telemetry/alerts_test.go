@@ -1,0 +1,118 @@
+package telemetry
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+const minutes = 30 // of a recording
+
+// The documented rules fire for each queue that has a problem, and for no other queue.
+func TestAlerts(t *testing.T) {
+	if _, err := exec.LookPath("promtool"); err != nil {
+		require.NotEqual(t, "1", os.Getenv("MEMSQS_CI"), "promtool is missing; .ci/alerts installs it")
+		t.Skip("promtool is missing")
+	}
+	command, program := make(recording), make(recording)
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		require.NoError(t, s.Observe(s.server.Queues))
+		failure := errors.New("no stock")
+
+		s.put(s.queue(memsqs.Config{Name: "expired-early", Retention: time.Minute}))
+		time.Sleep(2 * time.Minute)
+
+		healthy, failing := s.queue(memsqs.Config{Name: "healthy"}), s.queue(memsqs.Config{Name: "failing"})
+		s.consume("healthy", &pubsub.Consumer{Queue: healthy}, nil)
+		s.consume("failing", &pubsub.Consumer{Queue: failing}, failure)
+		orders := s.queue(memsqs.Config{Name: "orders.fifo", DeadLetterQueue: s.queue(memsqs.Config{Name: "orders-dead.fifo"}), MaxReceiveCount: 1})
+		s.consume("orders.fifo", &pubsub.Consumer{Queue: orders}, failure)
+		queues := []pubsub.Sender{
+			healthy, failing, orders,
+			s.queue(memsqs.Config{Name: "orders-deadline"}), // has no receiver
+			s.queue(memsqs.Config{Name: "expiring", Retention: time.Minute}),
+		}
+		for name, dead := range map[string]string{"mail": "mail_dlq", "sms.fifo": "sms-dead.fifo"} {
+			q := s.remote(name)
+			s.consume(name, &pubsub.Consumer{Queue: q, DeadLetterQueue: s.remote(dead), MaxReceiveCount: 1}, failure)
+			queues = append(queues, q)
+		}
+		for minute := range minutes {
+			command.add(minute, s.server)
+			program.add(minute, s.exporter)
+			if minute == 12 { // when the series are no longer new
+				for _, q := range queues {
+					s.put(q)
+				}
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+
+	lasting := []string{"QueueIsBehind orders-deadline", "QueueIsBehind failing", "ReceiversFail failing"}
+	fired := slices.Concat(lasting, []string{
+		"NewDeadLetters orders.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo",
+		"MessagesExpired expiring", "MessagesExpired expired-early",
+	})
+	t.Run("command", func(t *testing.T) { command.check(t, fired, lasting) })
+	t.Run("otelmemsqs", func(t *testing.T) {
+		program.check(t, append(fired, "NewDeadLetters mail", "NewDeadLetters sms.fifo"), lasting)
+	})
+}
+
+// A recording has the value of each series at each minute.
+type recording map[string][]string
+
+func (r recording) add(minute int, metrics http.Handler) {
+	for _, line := range submatches(`(?m)^(memsqs_.*)`, scrape(metrics)) {
+		i := strings.LastIndexByte(line, ' ')
+		series := line[:i]
+		if r[series] == nil {
+			r[series] = slices.Repeat([]string{"_"}, minutes) // no sample
+		}
+		r[series][minute] = line[i+1:]
+	}
+}
+
+// check tests which alerts fire at any time, and which still fire at the end. Each is "rule queue".
+func (r recording) check(t *testing.T, fired, lasting []string) {
+	var test strings.Builder
+	test.WriteString("rule_files: [rules.yml]\ntests:\n- interval: 1m\n  input_series:\n")
+	for series, values := range r {
+		fmt.Fprintf(&test, "  - {series: %q, values: %q}\n", series, strings.Join(values, " "))
+	}
+	test.WriteString("  promql_expr_test:\n")
+	for expr, alerts := range map[string][]string{`max_over_time(ALERTS{alertstate="firing"}[1h])`: fired, "ALERTS": lasting} {
+		fmt.Fprintf(&test, "  - expr: count by (alertname, messaging_destination_name) (%s)\n    eval_time: %dm\n    exp_samples:\n", expr, minutes-1)
+		for _, alert := range alerts {
+			rule, queue, _ := strings.Cut(alert, " ")
+			fmt.Fprintf(&test, "    - {labels: '{alertname=%q, messaging_destination_name=%q}', value: 1}\n", rule, queue)
+		}
+	}
+	rules := submatches("(?s)```yaml\n(.*?)```", manual(t))
+	require.Len(t, rules, 1)
+	for _, rule := range submatches(`alert: (\w+)`, rules[0]) {
+		require.Contains(t, strings.Join(fired, " "), rule, "the rule has no test")
+	}
+
+	promtool := exec.Command("promtool", "test", "rules", "test.yml")
+	promtool.Dir = t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "rules.yml"), []byte(rules[0]), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "test.yml"), []byte(test.String()), 0o600))
+	output, err := promtool.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+}

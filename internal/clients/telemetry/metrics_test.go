@@ -1,0 +1,136 @@
+// Package telemetry tests the metrics with the AWS SDK, and the documented alerts with Prometheus.
+package telemetry
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/stretchr/testify/require"
+	exporter "go.opentelemetry.io/otel/exporters/prometheus"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/awssqs"
+	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/otelmemsqs"
+	"github.com/memsqs/memsqs/pubsub"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// A service is a program with telemetry, and a server with its queues. Both serve metrics.
+type service struct {
+	otelmemsqs.Telemetry
+	t        *testing.T
+	server   *sqshttp.Server
+	exporter http.Handler
+}
+
+func newService(t *testing.T) *service {
+	registry := prometheus.NewRegistry()
+	reader, err := exporter.New(exporter.WithRegisterer(registry))
+	require.NoError(t, err)
+	return &service{
+		Telemetry: otelmemsqs.Telemetry{MeterProvider: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader))},
+		t:         t,
+		server:    sqshttp.NewServer(sqshttp.Options{Control: true}),
+		exporter:  promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+	}
+}
+
+// queue adds a queue to the server.
+func (s *service) queue(cfg memsqs.Config) (q memsqs.AnyQueue) {
+	var err error
+	if strings.HasSuffix(cfg.Name, ".fifo") {
+		q, err = memsqs.NewFIFOQueue(cfg)
+	} else {
+		q, err = memsqs.NewQueue(cfg)
+	}
+	require.NoError(s.t, err)
+	require.NoError(s.t, s.server.Add(q))
+	return q
+}
+
+// remote adds a queue to the server, and returns it as the AWS SDK reaches it.
+func (s *service) remote(name string) *awssqs.Queue {
+	s.queue(memsqs.Config{Name: name})
+	client := awssqstest.NewClient(s.server, func(o *sqs.Options) { o.BaseEndpoint = new("http://127.0.0.1") })
+	return awssqs.NewQueue(client, "http://127.0.0.1/000000000000/"+name)
+}
+
+// consume runs a Consumer whose handler returns result, until the test ends.
+func (s *service) consume(name string, c *pubsub.Consumer, result error) {
+	c.Handler = func(context.Context, memsqs.Message) error { return result }
+	c.Backoff = func(int) time.Duration { return 30 * time.Second }
+	c.Logger = slog.New(slog.DiscardHandler)
+	s.Instrument(name, c)
+	done := make(chan error)
+	go func() { done <- c.Run(s.t.Context()) }()
+	s.t.Cleanup(func() { require.NoError(s.t, <-done) })
+}
+
+func (s *service) put(q pubsub.Sender) {
+	_, err := (&pubsub.Publisher{Queue: q}).Publish(s.t.Context(), memsqs.SendInput{Body: "17"})
+	require.NoError(s.t, err)
+}
+
+func scrape(h http.Handler) string {
+	synctest.Wait()
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1/metrics", nil))
+	return w.Body.String()
+}
+
+func manual(t *testing.T) string {
+	text, err := os.ReadFile("../../../docs/monitoring.md")
+	require.NoError(t, err)
+	return string(text)
+}
+
+// submatches returns the first group of each match.
+func submatches(pattern, text string) (all []string) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+func TestManualListsAllMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		require.NoError(t, s.Observe(s.server.Queues))
+		q := s.queue(memsqs.Config{Name: "orders"})
+		s.put(s.Sender("orders", q))
+		s.consume("orders", &pubsub.Consumer{Queue: q}, nil)
+		const name = `((?:memsqs|messaging)_\w+)`
+		exported := submatches("# TYPE "+name, scrape(s.exporter))
+		require.Contains(t, exported, "memsqs_queue_messages")
+		require.ElementsMatch(t, exported, submatches("(?m)^[|] `"+name, manual(t)))
+	})
+}
+
+func TestErrorTypeIsTheCodeOfSQS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		sender := s.Sender("orders", s.remote("orders"))
+		codes := []string{"AccessDenied", "KmsDisabled", "RequestThrottled"}
+		for _, code := range codes {
+			stop := s.server.Fail(-1, "", memsqstest.Code(code))
+			_, err := sender.Send(t.Context(), memsqs.SendInput{Body: "17"})
+			require.Error(t, err)
+			stop()
+		}
+		require.Equal(t, codes, submatches(`messaging_client_sent_messages_total{error_type="(.*?)"`, scrape(s.exporter)))
+	})
+}
