@@ -49,10 +49,15 @@ func Named(name string) error {
 	return Code(name)
 }
 
-// operations are the operations of SQS.
+// operations are the operations of SQS and SNS. Add new ones at the end: the index of an operation
+// is a part of its seed.
 var operations = strings.Fields(`AddPermission CancelMessageMoveTask ChangeMessageVisibility ChangeMessageVisibilityBatch CreateQueue
 	DeleteMessage DeleteMessageBatch DeleteQueue GetQueueAttributes GetQueueUrl ListDeadLetterSourceQueues ListMessageMoveTasks ListQueueTags
-	ListQueues PurgeQueue ReceiveMessage RemovePermission SendMessage SendMessageBatch SetQueueAttributes StartMessageMoveTask TagQueue UntagQueue`)
+	ListQueues PurgeQueue ReceiveMessage RemovePermission SendMessage SendMessageBatch SetQueueAttributes StartMessageMoveTask TagQueue UntagQueue
+	ConfirmSubscription CreateTopic DeleteTopic GetDataProtectionPolicy GetSubscriptionAttributes
+	GetTopicAttributes ListSubscriptions ListSubscriptionsByTopic ListTagsForResource ListTopics
+	Publish PublishBatch PutDataProtectionPolicy SetSubscriptionAttributes SetTopicAttributes
+	Subscribe TagResource Unsubscribe UntagResource`)
 
 // A Rule makes some calls fail.
 type Rule struct {
