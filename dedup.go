@@ -3,6 +3,7 @@ package memsqs
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"time"
 )
 
@@ -33,12 +34,17 @@ func (q *core) dedupKey(groupID, dedupID string) string {
 // recent is a map that forgets each entry five minutes after it was added. The zero value
 // is empty.
 //
-// It has two maps. The current one takes new entries for five minutes, and then becomes the
+// It has two generations. The current one takes new entries for five minutes, and then becomes the
 // previous one. After another five minutes, all entries of that have expired. So forgetting
 // takes no time, and gives the memory back.
 type recent[V any] struct {
-	current, previous map[string]recentEntry[V]
+	current, previous generation[V]
 	start             int64 // of current
+}
+
+type generation[V any] struct {
+	entries map[string]recentEntry[V]
+	added   []int64 // of the entries, sorted, to count those that have not expired
 }
 
 type recentEntry[V any] struct {
@@ -47,9 +53,9 @@ type recentEntry[V any] struct {
 }
 
 func (r *recent[V]) get(key string, now int64) (v V, ok bool) {
-	e, ok := r.current[key]
+	e, ok := r.current.entries[key]
 	if !ok {
-		e, ok = r.previous[key]
+		e, ok = r.previous.entries[key]
 	}
 	if !ok || now-e.added >= int64(rememberFor) {
 		return v, false
@@ -57,16 +63,39 @@ func (r *recent[V]) get(key string, now int64) (v V, ok bool) {
 	return e.value, true
 }
 
+// add adds a key that get does not find. now must not go back.
 func (r *recent[V]) add(key string, v V, now int64) {
-	if r.current == nil {
-		r.current = make(map[string]recentEntry[V])
+	g := &r.current
+	if g.entries == nil {
+		g.entries = make(map[string]recentEntry[V])
 	}
-	r.current[key] = recentEntry[V]{v, now}
+	g.entries[key] = recentEntry[V]{v, now}
+	g.added = append(g.added, now)
 }
 
-// forget starts a new map every five minutes, and drops the previous one.
+func (r *recent[V]) remove(key string) {
+	for _, g := range []*generation[V]{&r.current, &r.previous} {
+		if e, ok := g.entries[key]; ok {
+			delete(g.entries, key)
+			i, _ := slices.BinarySearch(g.added, e.added)
+			g.added = slices.Delete(g.added, i, i+1)
+		}
+	}
+}
+
+// len returns how many keys get finds.
+func (r *recent[V]) len(now int64) int {
+	n := 0
+	for _, added := range [][]int64{r.current.added, r.previous.added} {
+		expired, _ := slices.BinarySearch(added, now-int64(rememberFor)+1)
+		n += len(added) - expired
+	}
+	return n
+}
+
+// forget starts a new generation every five minutes, and drops the previous one.
 func (r *recent[V]) forget(now int64) {
 	if now-r.start >= int64(rememberFor) {
-		r.current, r.previous, r.start = nil, r.current, now
+		r.current, r.previous, r.start = generation[V]{}, r.current, now
 	}
 }

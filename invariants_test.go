@@ -25,7 +25,7 @@ func (q *core) Check() error {
 
 // checkMessages checks that each message is in the right timelines.
 func (q *core) checkMessages() error {
-	inFlight, hidden, visible := 0, 0, 0
+	inFlight, retrying, hidden, visible := 0, 0, 0, 0
 	for m := range q.all.from(beginning) {
 		name := fmt.Sprintf("message %d (%v)", m.stored.number, m.state)
 		inHidden, _ := q.hidden.get(m.due)
@@ -56,12 +56,18 @@ func (q *core) checkMessages() error {
 		switch {
 		case m.state == InFlight:
 			inFlight++
+			if m.retrying {
+				retrying++
+			}
 			hidden++
 		case m.state == Delayed:
 			hidden++
 		case canBeNext:
 			visible++
 		}
+	}
+	if retrying != q.retrying {
+		return fmt.Errorf("%d messages are retrying; the queue has %d", retrying, q.retrying)
 	}
 	if inFlight != q.inFlight || hidden != q.hidden.len() || visible != q.visible.len() {
 		return fmt.Errorf("%d in flight, %d hidden, %d visible; the queue has %d, %d, %d",

@@ -1,6 +1,7 @@
 package memsqs
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"sync/atomic"
@@ -197,11 +198,13 @@ func (q *core) restore(s *Snapshot) {
 	}
 	q.findQueue = s.Queue
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
-	if q.fifo && s.Removed != nil {
+	var ids []restoredID
+	if s.Removed != nil && q.fifo {
 		for r := range s.Removed {
-			q.restoreID(&r)
+			ids = q.appendID(ids, &r)
 		}
 	}
+	defer func() { q.restoreIDs(ids) }()
 	if s.Messages == nil {
 		return
 	}
@@ -217,6 +220,10 @@ func (q *core) restore(s *Snapshot) {
 		if len(r.Attributes) > 0 || r.TraceHeader != "" || r.DeadLetterSource != "" || r.Position.EarlierReceives > 0 {
 			m.extra = &extra{attributes: r.Attributes, traceHeader: r.TraceHeader, sourceName: r.DeadLetterSource, earlierReceives: uint32(r.Position.EarlierReceives)}
 		}
+		if r.Failure != (Failure{}) {
+			m.needExtra().failure = new(r.Failure)
+		}
+		m.retrying = r.Retrying
 		if r.Position.Number == 0 { // after EventMoved
 			t := transfer{message: m, groupID: r.GroupID}
 			if isNew {
@@ -233,7 +240,7 @@ func (q *core) restore(s *Snapshot) {
 			if isNew {
 				m.due.at = m.stored.at + int64(q.config().Delay) // which may have changed (rule 5.6)
 			}
-			q.restoreID(&r)
+			ids = q.appendID(ids, &r)
 		}
 		q.join(m, r.GroupID)
 		q.all.insert(m.stored, m)
@@ -251,9 +258,27 @@ func (q *core) restore(s *Snapshot) {
 	}
 }
 
-// restoreID remembers the deduplication id of a stored message, if it was sent in the last five minutes. q.mu must be held.
-func (q *core) restoreID(r *Record) {
-	if stored := int64(r.Position.Stored); q.now-stored < int64(rememberFor) {
-		q.sentIDs.add(q.dedupKey(r.GroupID, r.DeduplicationID), sentMessage{r.ID, r.Position.Number}, stored)
+// A restoredID is an entry for core.sentIDs.
+type restoredID struct {
+	key string
+	recentEntry[sentMessage]
+}
+
+// appendID appends the deduplication id of r, if it is still taken. q.mu must be held.
+func (q *core) appendID(ids []restoredID, r *Record) []restoredID {
+	stored := min(int64(r.Position.Stored), q.now)
+	if !q.fifo || r.Position.Number == 0 || q.now-stored >= int64(rememberFor) {
+		return ids
+	}
+	key := q.dedupKey(r.GroupID, r.DeduplicationID)
+	return append(ids, restoredID{key, recentEntry[sentMessage]{sentMessage{r.ID, r.Position.Number}, stored}})
+}
+
+// restoreIDs remembers deduplication ids, in the order in which they were sent. q.mu must be held.
+func (q *core) restoreIDs(ids []restoredID) {
+	slices.SortStableFunc(ids, func(a, b restoredID) int { return cmp.Compare(a.added, b.added) })
+	for _, id := range ids {
+		q.sentIDs.remove(id.key)
+		q.sentIDs.add(id.key, id.value, id.added)
 	}
 }

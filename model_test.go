@@ -646,6 +646,11 @@ func (q *modelQueue) stats() memsqs.Stats {
 		}
 	}
 	s.Groups = len(groups)
+	for _, m := range q.sent {
+		if time.Since(m.stored) < 5*time.Minute {
+			s.Deduplications++
+		}
+	}
 	return s
 }
 
@@ -657,6 +662,7 @@ func (q *modelQueue) peek() []memsqs.MessageState {
 		if m.state != memsqs.Visible {
 			s.InvisibleUntil = m.due
 		}
+		s.DueAt = s.InvisibleUntil
 		states = append(states, s)
 	}
 	return states

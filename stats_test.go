@@ -35,6 +35,9 @@ func TestStatsTotals(t *testing.T) {
 			want.Visible = want.Messages - want.InFlight
 			if q.FIFO() {
 				want.Groups = want.Messages
+				if want.Deduplications = int(want.Sent + dead.Stats().Redriven); want.Purged > 0 {
+					want.Deduplications = 0
+				}
 			}
 			require.Equal(t, want, q.Stats())
 		}
@@ -129,10 +132,11 @@ func TestPeek(t *testing.T) {
 			{
 				Message: memsqs.Message{ID: ids[0], ReceiptHandle: handles[0], Body: "in flight", SentAt: start, FirstReceivedAt: start, ReceiveCount: 1, InvisibleUntil: start.Add(30 * time.Second)},
 				State:   memsqs.InFlight,
+				DueAt:   start.Add(30 * time.Second),
 			},
 			{Message: memsqs.Message{ID: ids[1], ReceiptHandle: handles[1], Body: "returned", SentAt: start, FirstReceivedAt: start, ReceiveCount: 1}, State: memsqs.Visible},
 			{Message: memsqs.Message{ID: ids[2], ReceiptHandle: handles[2], Body: "visible", SentAt: start}, State: memsqs.Visible},
-			{Message: memsqs.Message{ID: ids[3], ReceiptHandle: handles[3], Body: "delayed", SentAt: start, InvisibleUntil: start.Add(9 * time.Second)}, State: memsqs.Delayed},
+			{Message: memsqs.Message{ID: ids[3], ReceiptHandle: handles[3], Body: "delayed", SentAt: start, InvisibleUntil: start.Add(9 * time.Second)}, State: memsqs.Delayed, DueAt: start.Add(9 * time.Second)},
 		}, got)
 		require.Equal(t, stats, q.Stats())
 		require.Equal(t, got, q.Peek(math.MaxInt))

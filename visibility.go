@@ -63,7 +63,7 @@ func (q *core) ChangeVisibility(ctx context.Context, receiptHandle string, timeo
 	if err := q.lockOpen(ctx); err != nil {
 		return err
 	}
-	err := q.changeVisibility(VisibilityChange{receiptHandle, timeout})
+	err := q.changeVisibility(VisibilityChange{ReceiptHandle: receiptHandle, Timeout: timeout})
 	q.unlock()
 	return q.sync(err)
 }
@@ -78,6 +78,11 @@ func (q *core) ChangeVisibilityBatch(ctx context.Context, changes []VisibilityCh
 type VisibilityChange struct {
 	ReceiptHandle string
 	Timeout       time.Duration // 0 to 12 hours
+
+	// Failure is optional. It says that the receiver gives the message back, and that Timeout is the
+	// time until the next attempt. Peek shows the Failure, and a durable queue keeps the Timeout over a
+	// restart. The queue ignores the Failure if the message has been received again.
+	Failure Failure
 }
 
 // changeVisibility is ChangeVisibility with q.mu held.
@@ -99,6 +104,9 @@ func (q *core) changeVisibility(c VisibilityChange) error {
 		state = m.state // so that Stats.Returned only counts messages that were in flight
 	case m.receives == 0:
 		state = Delayed
+	}
+	if c.Failure != (Failure{}) && m.receives > 0 && r.isLatest(m) {
+		m.fail(c.Failure)
 	}
 	q.schedule(m, c.Timeout, state)
 	q.report(EventVisibilityChanged, m)

@@ -22,12 +22,17 @@ func IndexDisallowed(s string) int {
 		switch {
 		case r == utf8.RuneError && n == 1:
 			return i
-		case r < ' ' && r != '\t' && r != '\n' && r != '\r', r == 0xFFFE, r == 0xFFFF:
+		case !IsAllowed(r):
 			return i
 		}
 		i += n
 	}
 	return -1
+}
+
+// IsAllowed reports whether a message can contain the Unicode character r (rule 2.5).
+func IsAllowed(r rune) bool {
+	return r >= ' ' && r != 0xFFFE && r != 0xFFFF || r == '\t' || r == '\n' || r == '\r'
 }
 
 // IsID reports whether s can be a message group id, a deduplication id or a
