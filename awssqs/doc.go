@@ -39,4 +39,23 @@
 //	StartRedrive, Peek,  available                not available
 //	Explain, Close,
 //	MoveToDeadLetterQueue
+//
+// # Permissions
+//
+// The methods need these IAM actions on their queue:
+//
+//	Send, SendBatch          sqs:SendMessage
+//	Receive                  sqs:ReceiveMessage
+//	Delete, DeleteBatch      sqs:DeleteMessage
+//	ChangeVisibility,        sqs:ChangeMessageVisibility
+//	ChangeVisibilityBatch
+//	Purge                    sqs:PurgeQueue
+//	Stats                    sqs:GetQueueAttributes
+//	Redrive                  sqs:StartMessageMoveTask, sqs:ListMessageMoveTasks,
+//	                         sqs:CancelMessageMoveTask, sqs:ReceiveMessage, sqs:DeleteMessage,
+//	                         sqs:GetQueueAttributes;
+//	                         on the target: sqs:SendMessage, sqs:GetQueueAttributes
+//
+// If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
+// needs kms:Decrypt and kms:GenerateDataKey.
 package awssqs

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
@@ -25,10 +26,24 @@ func (q *Queue) wrap(err error) error {
 	if matches := q.sentinels(api); matches != nil {
 		return &memsqs.Error{Code: code(append(matches, err)), Queue: q.name(), Detail: err.Error()}
 	}
-	var response *smithyhttp.ResponseError
-	return apiError{err, api.ErrorFault() == smithy.FaultServer ||
-		strings.Contains(api.ErrorCode(), "Throttl") ||
-		errors.As(err, &response) && response.HTTPStatusCode() >= http.StatusInternalServerError}
+	return apiError{err, q.isTemporary(err, api)}
+}
+
+// isTemporary reports whether a call that SQS has answered with an error may succeed later.
+func (q *Queue) isTemporary(err error, api smithy.APIError) bool {
+	if response, ok := errors.AsType[*smithyhttp.ResponseError](err); ok {
+		status := response.HTTPStatusCode()
+		if status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests {
+			return true
+		}
+	}
+	switch strings.TrimSuffix(api.ErrorCode(), "Exception") {
+	case "ExpiredToken", "RequestExpired", "RequestTimeTooSkewed": // the next call is signed anew
+		return true
+	}
+	return api.ErrorFault() == smithy.FaultServer || strings.Contains(api.ErrorCode(), "Throttl") ||
+		retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool() ||
+		q.client.Options().Retryer.IsErrorRetryable(err)
 }
 
 // sentinels returns what an error of the API matches, or nil if package memsqs has

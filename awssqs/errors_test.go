@@ -53,6 +53,10 @@ func TestErrorCodes(t *testing.T) {
 		{code: "PurgeQueueInProgress", fault: smithy.FaultClient},
 		{code: "RequestThrottled", fault: smithy.FaultClient, retry: true},
 		{code: "KMS.ThrottlingException", fault: smithy.FaultClient, retry: true},
+		{code: "RequestTimeoutException", fault: smithy.FaultClient, retry: true},
+		{code: "TooManyRequestsException", fault: smithy.FaultClient, retry: true},
+		{code: "RequestLimitExceeded", fault: smithy.FaultClient, retry: true},
+		{code: "ExpiredToken", fault: smithy.FaultClient, retry: true},
 		{code: "InternalError", fault: smithy.FaultServer, retry: true},
 	} {
 		cause := &smithy.GenericAPIError{Code: test.code, Fault: test.fault}

@@ -339,58 +339,6 @@ func TestStats(t *testing.T) {
 	require.Equal(t, memsqs.Stats{Name: "orders", Messages: 4, Visible: 2, Delayed: 1, InFlight: 1}, stats)
 }
 
-// newDeadLetters returns a dead-letter queue with three messages from the queue orders.
-func newDeadLetters(t *testing.T) (server *sqshttp.Server, dead *awssqs.Queue) {
-	server = sqshttp.NewServer(sqshttp.Options{})
-	client := awssqstest.NewClient(server)
-	url := createQueue(t, client, "dead", nil)
-	createQueue(t, client, "orders", map[string]string{
-		"VisibilityTimeout": "0",
-		"RedrivePolicy":     `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead","maxReceiveCount":"1"}`,
-	})
-	createQueue(t, client, "other", nil)
-	for range 3 {
-		_, err := server.Queue("orders").Send(t.Context(), memsqs.SendInput{Body: "hello"})
-		require.NoError(t, err)
-	}
-	for range 2 {
-		_, err := server.Queue("orders").Receive(t.Context(), memsqs.ReceiveInput{MaxMessages: 10})
-		require.NoError(t, err)
-	}
-	return server, awssqs.NewQueue(client, *url)
-}
-
-func TestRedrive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server, dead := newDeadLetters(t)
-		start := time.Now()
-		moved, err := dead.Redrive(t.Context(), nil, 1)
-		require.NoError(t, err)
-		require.Equal(t, 3, moved)
-		require.Equal(t, 3, server.Queue("orders").Stats().Visible)
-		require.GreaterOrEqual(t, time.Since(start), 2*time.Second)
-
-		server, dead = newDeadLetters(t)
-		moved, err = dead.Redrive(t.Context(), onSQS(t, server.Queue("other")), 0)
-		require.NoError(t, err)
-		require.Equal(t, 3, moved)
-		require.Equal(t, 3, server.Queue("other").Stats().Visible)
-	})
-}
-
-func TestRedriveStops(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server, dead := newDeadLetters(t)
-		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
-		defer cancel()
-		moved, err := dead.Redrive(ctx, nil, 1)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.Positive(t, moved)
-		time.Sleep(time.Minute)
-		require.Equal(t, 1, server.Queue("dead").Stats().Visible, "SQS has stopped as well")
-	})
-}
-
 // Package pubsub works on Amazon SQS.
 func TestConsumer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,211 @@
+package awssqs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/memsqs/memsqs"
+)
+
+const (
+	redrivePoll = time.Second      // how often Redrive asks SQS whether all messages have moved
+	maxOutage   = 2 * time.Minute  // how long Redrive repeats a call that fails
+	maxStopTime = 10 * time.Second // how long Redrive tries to stop its task
+	maxTasks    = 10               // that SQS lists (rule 16.15)
+)
+
+// Redrive moves the messages of a dead-letter queue to another queue, and waits for SQS to finish.
+// It returns roughly how many messages have moved. maxPerSecond can be up to 500; with zero, SQS
+// chooses the rate.
+//
+// If target is nil, each message goes back to the queue from which SQS has moved it. This fails for
+// messages that a pubsub.Consumer has put into the dead-letter queue, because SQS does not know
+// where they came from. So it is better to name the queue.
+//
+// If SQS throttles a call or its answer is lost, Redrive tries again for up to two minutes.
+//
+// Before Redrive returns an error, for example because ctx is done, it tells SQS to stop. If that
+// does not succeed in ten seconds, the error says so. Moved messages stay moved.
+func (q *Queue) Redrive(ctx context.Context, target *Queue, maxPerSecond int) (moved int, err error) {
+	t := moveTask{q: q}
+	if maxPerSecond != 0 {
+		t.in.MaxNumberOfMessagesPerSecond = new(clampInt32(maxPerSecond))
+	}
+	err = persist(ctx, func(ctx context.Context) error { return t.prepare(ctx, target) })
+	if err == nil {
+		err = persist(ctx, t.start)
+	}
+	if err == nil {
+		err = t.wait(ctx)
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxStopTime)
+		defer cancel()
+		if stopErr := persist(ctx, t.stop); stopErr != nil {
+			err = fmt.Errorf("%w; the redrive of queue %s may still be running: %v", err, q.name(), stopErr)
+		}
+	}
+	return t.moved, err
+}
+
+// A moveTask is the message move task of one call of Redrive.
+//
+// SQS has no way to repeat a start safely, and lists finished tasks without their handles. So a
+// moveTask finds itself by comparing the list of tasks with the list before its start.
+type moveTask struct {
+	q       *Queue
+	in      sqs.StartMessageMoveTaskInput
+	earlier []taskEntry
+
+	unanswered bool    // a start has failed, but may have taken effect
+	handle     *string // while the task is known to run
+	status     string  // empty until SQS lists the task
+	reason     string  // of a failure
+	moved      int
+}
+
+type taskEntry = types.ListMessageMoveTasksResultEntry
+
+// prepare asks SQS for everything that start needs.
+func (t *moveTask) prepare(ctx context.Context, target *Queue) (err error) {
+	if t.in.SourceArn, err = t.q.arn(ctx); err != nil {
+		return err
+	}
+	if target != nil {
+		if t.in.DestinationArn, err = target.arn(ctx); err != nil {
+			return err
+		}
+	}
+	t.earlier, err = t.list(ctx)
+	return err
+}
+
+// start starts the task, unless an earlier call has started it.
+func (t *moveTask) start(ctx context.Context) error {
+	if t.unanswered {
+		if err := t.update(ctx); err != nil || t.status != "" {
+			return err
+		}
+	}
+	// A retry of the SDK could start a second task.
+	out, err := t.q.client.StartMessageMoveTask(ctx, &t.in, func(o *sqs.Options) { o.Retryer = aws.NopRetryer{} })
+	if err = t.q.wrap(err); err != nil {
+		t.unanswered = t.unanswered || !isFinal(err)
+		return err
+	}
+	t.handle = out.TaskHandle
+	t.earlier = t.earlier[:min(len(t.earlier), maxTasks-1)] // the oldest one leaves the list
+	return nil
+}
+
+// wait returns when the task has ended.
+func (t *moveTask) wait(ctx context.Context) error {
+	for {
+		if err := persist(ctx, t.update); err != nil {
+			return err
+		}
+		switch t.status {
+		case "COMPLETED":
+			return nil
+		case "FAILED", "CANCELLED":
+			return fmt.Errorf("awssqs: redrive of queue %s is %s: %s", t.q.name(), t.status, t.reason)
+		}
+		if !sleep(ctx, redrivePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// stop cancels the task, if it runs.
+func (t *moveTask) stop(ctx context.Context) error {
+	if t.handle == nil && t.unanswered {
+		if err := t.update(ctx); err != nil {
+			return err
+		}
+	}
+	if t.handle == nil {
+		return nil
+	}
+	out, err := t.q.client.CancelMessageMoveTask(ctx, &sqs.CancelMessageMoveTaskInput{TaskHandle: t.handle})
+	if err == nil {
+		t.moved = int(out.ApproximateNumberOfMessagesMoved)
+	} else if t.update(ctx) == nil && t.handle == nil {
+		return nil // the task has ended anyway
+	}
+	return t.q.wrap(err)
+}
+
+// update reads the state of the task. That is the first task with our destination after the earlier ones.
+func (t *moveTask) update(ctx context.Context) error {
+	tasks, err := t.list(ctx)
+	earlier := make(map[int64]int) // by start time; tasks can start in the same millisecond
+	for _, task := range t.earlier {
+		earlier[task.StartedTimestamp]++
+	}
+	for _, task := range slices.Backward(tasks) {
+		earlier[task.StartedTimestamp]--
+		if earlier[task.StartedTimestamp] < 0 && aws.ToString(task.DestinationArn) == aws.ToString(t.in.DestinationArn) {
+			t.handle, t.moved = task.TaskHandle, int(task.ApproximateNumberOfMessagesMoved)
+			t.status, t.reason = aws.ToString(task.Status), aws.ToString(task.FailureReason)
+			break
+		}
+	}
+	return err
+}
+
+// list returns the latest tasks of the queue, newest first.
+func (t *moveTask) list(ctx context.Context) ([]taskEntry, error) {
+	out, err := t.q.client.ListMessageMoveTasks(ctx, &sqs.ListMessageMoveTasksInput{SourceArn: t.in.SourceArn, MaxResults: aws.Int32(maxTasks)})
+	if err != nil {
+		return nil, t.q.wrap(err)
+	}
+	return out.Results, nil
+}
+
+// arn returns the queue's ARN.
+func (q *Queue) arn(ctx context.Context) (*string, error) {
+	out, err := q.attributes(ctx, types.QueueAttributeNameQueueArn)
+	return new(out[string(types.QueueAttributeNameQueueArn)]), err
+}
+
+// persist repeats a call until it succeeds, its error is final, or maxOutage has passed.
+func persist(ctx context.Context, call func(context.Context) error) error {
+	start := time.Now()
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+		attempt, cancel := context.WithTimeout(ctx, maxOutage/4) // an answer may never come
+		err := call(attempt)
+		cancel()
+		if err == nil || isFinal(err) || time.Since(start) >= maxOutage {
+			return err
+		}
+		if !sleep(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// isFinal reports whether SQS has refused a call, and would refuse it again.
+func isFinal(err error) bool {
+	if api, ok := errors.AsType[apiError](err); ok {
+		return !api.retryable
+	}
+	_, refused := errors.AsType[*memsqs.Error](err)
+	return refused
+}
+
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
