@@ -1,0 +1,31 @@
+// This program uses the module durable as .ci/go-get has installed it.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/durable"
+)
+
+func main() {
+	ctx := context.Background()
+	store, err := durable.Open("user.db", durable.Options{})
+	check(err)
+	defer store.Close()
+	q, err := store.Queue(memsqs.Config{Name: "orders"})
+	check(err)
+	_, err = q.Send(ctx, memsqs.SendInput{Body: "order 17"})
+	check(err)
+	msgs, err := q.Receive(ctx, memsqs.ReceiveInput{})
+	check(err)
+	fmt.Println(msgs[0].Body)
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,27 @@
+// This program uses the module memsqs as .ci/go-get has installed it.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/memsqs/memsqs"
+)
+
+func main() {
+	ctx := context.Background()
+	q, err := memsqs.NewQueue(memsqs.Config{Name: "orders"})
+	check(err)
+	_, err = q.Send(ctx, memsqs.SendInput{Body: "order 17"})
+	check(err)
+	msgs, err := q.Receive(ctx, memsqs.ReceiveInput{})
+	check(err)
+	fmt.Println(msgs[0].Body)
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

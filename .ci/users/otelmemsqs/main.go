@@ -1,0 +1,28 @@
+// This program uses the module otelmemsqs as .ci/go-get has installed it.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/otelmemsqs"
+)
+
+func main() {
+	ctx := context.Background()
+	q, err := memsqs.NewQueue(memsqs.Config{Name: "orders"})
+	check(err)
+	_, err = otelmemsqs.Telemetry{}.Sender("orders", q).Send(ctx, memsqs.SendInput{Body: "order 17"})
+	check(err)
+	msgs, err := q.Receive(ctx, memsqs.ReceiveInput{})
+	check(err)
+	fmt.Println(msgs[0].Body)
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
