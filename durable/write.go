@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -233,3 +234,9 @@ func (s *Store) flush() error {
 	}
 	return b.err
 }
+
+// Sync returns when all changes that were made before the call are on disk.
+func (s *Store) Sync(ctx context.Context) error { return s.flush() }
+
+// Flush is Store.Sync for code that only has a queue.
+func (s journal) Flush(ctx context.Context) error { return s.Store.Sync(ctx) }
