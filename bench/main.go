@@ -1,4 +1,4 @@
-// Command bench measures memsqs beside other queues for Go programs, and prints the table of README.md.
+// Command bench measures memsqs beside other queues for Go programs, and prints the table of docs/performance.md.
 package main
 
 import (
@@ -34,7 +34,6 @@ type row struct {
 	ours  func() float64
 	name  string         // of the other
 	other func() float64 // nil if there is nothing to compare with
-	bar   float64        // the ratio to reach, or the value if there is no other; 0 for none
 }
 
 type unit int
@@ -53,11 +52,10 @@ func rows(d time.Duration, many int) (all []row) {
 	}
 	const one = "one message sent, received and deleted"
 	all = append(all,
-		row{one, seconds, cycle(openStandard), "workqueue", cycle(openWorkqueue), 3.6},
-		row{one, seconds, cycle(openStandard), "gochannel", cycle(openGoChannel), 0},
-		row{one, seconds, cycle(openStandard), "goqite", cycle(openGoqite), 0},
-		row{one, seconds, cycle(openStandard), "Go channel", cycle(openChannel), 0},
-		row{one + ", FIFO", seconds, cycle(openFIFO), "standard", cycle(openStandard), 0},
+		row{one, seconds, cycle(openStandard), "workqueue", cycle(openWorkqueue)},
+		row{one, seconds, cycle(openStandard), "gochannel", cycle(openGoChannel)},
+		row{one, seconds, cycle(openStandard), "Go channel", cycle(openChannel)},
+		row{one + ", FIFO", seconds, cycle(openFIFO), "standard", cycle(openStandard)},
 	)
 
 	rate := func(open func() queue, workers int) func() float64 {
@@ -66,14 +64,14 @@ func rows(d time.Duration, many int) (all []row) {
 	latency := func(open func() queue, workers int) func() float64 {
 		return func() float64 { _, latency := throughput(open, workers, 4*d); return latency }
 	}
-	for _, n := range []int{1, 4, 16, 64} {
+	for _, n := range []int{1, 64} {
 		text := fmt.Sprintf("messages per second, producers: %d, consumers: %d", n, n)
 		all = append(all,
-			row{text, perSecond, rate(openStandard, n), "workqueue", rate(openWorkqueue, n), 0.5},
-			row{text, perSecond, rate(openStandard, n), "gochannel", rate(openGoChannel, n), 1.2},
+			row{text, perSecond, rate(openStandard, n), "workqueue", rate(openWorkqueue, n)},
+			row{text, perSecond, rate(openStandard, n), "gochannel", rate(openGoChannel, n)},
 		)
 	}
-	all = append(all, row{"p99.9 latency, producers: 64, consumers: 64", seconds, latency(openStandard, 64), "gochannel", latency(openGoChannel, 64), 0.5})
+	all = append(all, row{"p99.9 latency, producers: 64, consumers: 64", seconds, latency(openStandard, 64), "gochannel", latency(openGoChannel, 64)})
 
 	for _, fifo := range []bool{false, true} {
 		states, suffix := []string{waiting, inFlight, delayed}, ""
@@ -84,21 +82,46 @@ func rows(d time.Duration, many int) (all []row) {
 			others := func(n int) func() float64 {
 				return func() float64 { return cycleTime(func() queue { return openFull(fifo, state, n) }, 50*d) }
 			}
-			all = append(all, row{fmt.Sprintf("one message, %d others %s%s", many, state, suffix), seconds, others(many), "1000 others", others(1000), 1.4})
+			all = append(all, row{fmt.Sprintf("one message, %d others %s%s", many, state, suffix), seconds, others(many), "1000 others", others(1000)})
 		}
 	}
-	return append(all,
-		row{"memory of a waiting message", bytes, func() float64 { return memory(false) }, "", nil, 300},
-		row{"memory of a waiting message, FIFO", bytes, func() float64 { return memory(true) }, "", nil, 490},
+	all = append(all,
+		row{"memory of a waiting message", bytes, func() float64 { return memory(false) }, "", nil},
+		row{"memory of a waiting message, FIFO", bytes, func() float64 { return memory(true) }, "", nil},
 	)
+	return append(all, fileRows(50*d)...)
+}
+
+// fileRows returns the rows for queues in files. The writers of a measurement send for d.
+func fileRows(d time.Duration) (all []row) {
+	add := func(text string, writers int, ours func(string) float64, name string, other func(string) float64) {
+		all = append(all, row{
+			fmt.Sprintf("file: %s per second, writers: %d", text, writers), perSecond,
+			func() float64 { return inFile(ours) }, name, func() float64 { return inFile(other) },
+		})
+	}
+	for _, writers := range []int{1, 64} {
+		add("cycles", writers, func(path string) float64 { return cycleRate(openDurable(path), writers, d) },
+			"goqite", func(path string) float64 { return cycleRate(openGoqite(path), writers, d) })
+		for _, load := range []struct {
+			text    string
+			workers int
+		}{{"sends", 0}, {"jobs", max(10, writers)}} {
+			rate := func(q jobQueue) float64 { return jobRate(q, writers, load.workers, d) }
+			ours := func(path string) float64 { return rate(openDurable(path)) }
+			add(load.text, writers, ours, "goqite", func(path string) float64 { return rate(openGoqite(path)) })
+			add(load.text, writers, ours, "river", func(path string) float64 { return rate(openRiver(path)) })
+		}
+	}
+	return all
 }
 
 // report measures the rows whose text matches only, and prints the medians. Each row has at least the given number of rounds, and
 // takes at least the given time.
 func report(w io.Writer, rows []row, only *regexp.Regexp, rounds int, d time.Duration) {
-	const format = "| %-52s | %11s | %23s | %7s | %11s |\n"
-	fmt.Fprintf(w, format, "", "memsqs", "compared with", "ratio", "bar")
-	fmt.Fprintf(w, format, "---", "---:", "---:", "---:", "---:")
+	const format = "| %-52s | %11s | %23s | %7s |\n"
+	fmt.Fprintf(w, format, "", "memsqs", "compared with", "ratio")
+	fmt.Fprintf(w, format, "---", "---:", "---:", "---:")
 	for _, r := range rows {
 		if !only.MatchString(r.text + " " + r.name) {
 			continue
@@ -112,17 +135,10 @@ func report(w io.Writer, rows []row, only *regexp.Regexp, rounds int, d time.Dur
 			}
 		}
 		value := median(ours)
-		cells := []any{r.text, r.unit.format(value), "", "", ""}
+		cells := []any{r.text, r.unit.format(value), "", ""}
 		if r.other != nil {
 			value = median(ratios)
 			cells[2], cells[3] = r.name+" "+r.unit.format(median(others)), fmt.Sprintf("%.3gx", value)
-		}
-		switch {
-		case r.bar == 0:
-		case value > r.bar == (r.unit == perSecond):
-			cells[4] = fmt.Sprint(r.bar, " reached")
-		default:
-			cells[4] = fmt.Sprint(r.bar, " missed")
 		}
 		fmt.Fprintf(w, format, cells...)
 	}

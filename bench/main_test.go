@@ -13,7 +13,8 @@ import (
 // Every queue delivers what it is sent, and closing it ends a waiting receive.
 func TestQueues(t *testing.T) {
 	for name, open := range map[string]func() queue{
-		"standard": openStandard, "FIFO": openFIFO, "workqueue": openWorkqueue, "gochannel": openGoChannel, "goqite": openGoqite, "channel": openChannel,
+		"standard": openStandard, "FIFO": openFIFO, "workqueue": openWorkqueue, "gochannel": openGoChannel, "channel": openChannel,
+		"goqite": func() queue { return openGoqite(":memory:") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := open()
@@ -39,6 +40,22 @@ func TestQueues(t *testing.T) {
 			q.close()
 			require.True(t, <-closed)
 		})
+	}
+}
+
+func TestJobQueues(t *testing.T) {
+	dir := t.TempDir()
+	require.Len(t, order(7), 1024)
+	for name, q := range map[string]jobQueue{
+		"durable": openDurable(dir + "/durable"), "goqite": openGoqite(dir + "/goqite"), "river": openRiver(dir + "/river"),
+	} {
+		handled := make(chan string, 2)
+		stop := q.work(2, func(body string) { handled <- body })
+		q.send(order(7))
+		require.JSONEq(t, order(7), <-handled, name)
+		stop()
+		q.close()
+		require.Empty(t, handled, name)
 	}
 }
 

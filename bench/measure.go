@@ -2,27 +2,53 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/memsqs/memsqs"
 )
 
+// order returns a body: 1 KiB of JSON that starts with the number of its producer.
+func order(producer int) string {
+	start := fmt.Sprintf(`{"producer":"%04d","items":[%s{}],"note":"`, producer, strings.Repeat(`{"sku":"A-1042","name":"Green tea, 250 g","count":2,"price":4.95},`, 14))
+	return start + strings.Repeat(".", 1024-len(start)-2) + `"}`
+}
+
+func producerOf(order string) int {
+	producer, err := strconv.Atoi(order[len(`{"producer":"`):][:4])
+	check(err)
+	return producer
+}
+
+// attributes are those of each message of memsqs. The other queues only carry the body.
+var attributes = map[string]memsqs.Attribute{
+	"kind":   {DataType: "String", StringValue: "order"},
+	"tenant": {DataType: "String", StringValue: "shop-17"},
+}
+
+// cycle sends, receives and deletes one message.
+func cycle(q queue, body string) {
+	q.send(body)
+	m, _ := q.receive()
+	q.delete(m)
+}
+
 // cycleTime returns how many seconds it takes to send, receive and delete one message.
 func cycleTime(open func() queue, d time.Duration) float64 {
 	q := open()
 	defer q.close()
+	body := order(0)
 	runtime.GC() // not part of the measurement
 	start := time.Now()
 	n := 0
 	for time.Since(start) < d {
 		for range 100 {
-			q.send("0123456789abcdef")
-			m, _ := q.receive()
-			q.delete(m)
+			cycle(q, body)
 		}
 		n += 100
 	}
@@ -45,7 +71,7 @@ func throughput(open func() queue, n int, d time.Duration) (rate, latency float6
 	for i := range n {
 		deleted[i] = make(chan bool, 1)
 		producers.Go(func() {
-			body := strconv.Itoa(i)
+			body := order(i)
 			for {
 				sent[i] = time.Now()
 				q.send(body)
@@ -57,8 +83,7 @@ func throughput(open func() queue, n int, d time.Duration) (rate, latency float6
 		})
 		consumers.Go(func() {
 			for m, ok := q.receive(); ok; m, ok = q.receive() {
-				producer, err := strconv.Atoi(m.body)
-				check(err)
+				producer := producerOf(m.body)
 				latencies[i] = append(latencies[i], time.Since(sent[producer]))
 				q.delete(m)
 				deleted[producer] <- true
@@ -91,7 +116,7 @@ func memory(fifo bool) float64 {
 	q := newMemsqs(fifo, n)
 	before := heap()
 	for _, id := range ids {
-		in := memsqs.SendInput{Body: "hello"}
+		in := memsqs.SendInput{Body: "hello", Attributes: attributes}
 		if fifo {
 			in.GroupID, in.DeduplicationID = id, id
 		}

@@ -71,9 +71,9 @@ const (
 // openFull returns a queue of memsqs with n messages in the given state.
 func openFull(fifo bool, state string, n int) queue {
 	q := &memsqsQueue{AnyQueue: newMemsqs(fifo, n+1)}
-	ctx := context.Background()
+	ctx, body := context.Background(), order(0)
 	for range n {
-		in := q.input("other")
+		in := q.input(body)
 		switch state {
 		case delayed:
 			in.Delay = new(15 * time.Minute)
@@ -92,10 +92,10 @@ func openFull(fifo bool, state string, n int) queue {
 
 func (q *memsqsQueue) input(body string) memsqs.SendInput {
 	if !q.FIFO() {
-		return memsqs.SendInput{Body: body}
+		return memsqs.SendInput{Body: body, Attributes: attributes}
 	}
 	id := strconv.FormatInt(q.sent.Add(1), 10)
-	return memsqs.SendInput{Body: body, GroupID: id, DeduplicationID: id}
+	return memsqs.SendInput{Body: body, Attributes: attributes, GroupID: id, DeduplicationID: id}
 }
 
 func (q *memsqsQueue) send(body string) {
@@ -166,7 +166,7 @@ func (q goChannel) receive() (message, bool) {
 func (q goChannel) delete(m message) { m.pointer.(*watermill.Message).Ack() }
 func (q goChannel) close()           { check(q.topic.Close()) }
 
-// goqiteQueue is in a SQLite database in memory.
+// goqiteQueue is in an SQLite database.
 type goqiteQueue struct {
 	*goqite.Queue
 	db   *sql.DB
@@ -187,14 +187,12 @@ create table goqite (
 ) strict;
 create index goqite_order on goqite (queue, priority desc, created);`
 
-func openGoqite() queue {
-	db, err := sql.Open("sqlite", ":memory:")
-	check(err)
-	db.SetMaxOpenConns(1) // each connection has a database of its own
-	_, err = db.Exec(goqiteSchema)
+func openGoqite(path string) goqiteQueue {
+	db := openSQLite(path)
+	_, err := db.Exec(goqiteSchema)
 	check(err)
 	ctx, stop := context.WithCancel(context.Background())
-	return goqiteQueue{goqite.New(goqite.NewOpts{DB: db, Name: "bench"}), db, ctx, stop}
+	return goqiteQueue{goqite.New(goqite.NewOpts{DB: db, Name: "bench", Timeout: time.Hour}), db, ctx, stop}
 }
 
 func (q goqiteQueue) send(body string) {
