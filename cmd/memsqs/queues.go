@@ -4,114 +4,125 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
-// A creator creates the queues of the command line and of the configuration file.
-type creator struct {
-	server   *sqshttp.Server
-	names    []string          // of the queues so far
-	policies map[string]string // RedrivePolicy by queue; set when all queues exist
-}
-
-// createQueues creates the queues that the user has asked for, and returns their names.
-func createQueues(server *sqshttp.Server, c *config) ([]string, error) {
-	cr := &creator{server: server, policies: make(map[string]string)}
-	if c.configFile != "" {
-		if err := cr.readFile(c.configFile); err != nil {
-			return nil, err
-		}
-	}
-	for _, name := range c.queues {
-		if err := cr.create(name, nil); err != nil {
-			return nil, fmt.Errorf("-queue: %w", err)
-		}
-	}
-	for name, policy := range cr.policies {
-		err := cr.call("SetQueueAttributes", map[string]any{"QueueUrl": name, "Attributes": map[string]string{"RedrivePolicy": policy}})
-		if err != nil {
-			return nil, fmt.Errorf("%s: queue %q: %w", c.configFile, name, err)
-		}
-	}
-	return cr.names, nil
-}
-
-// readFile creates the queues of a configuration file: an object of queues by name, each an object of
-// attributes.
-func (cr *creator) readFile(path string) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	d := json.NewDecoder(bytes.NewReader(text)) // token by token, to notice a name that is there twice
-	read := func() error {
-		if start, err := d.Token(); err != nil || start != json.Delim('{') {
-			return fmt.Errorf(`it must be an object of queues, as in {"orders": {}}`)
-		}
-		for d.More() {
-			name, err := d.Token()
-			if err != nil {
-				return err
+// createQueues creates the queues that the user has asked for. With -data, they can exist already.
+func createQueues(server *sqshttp.Server, queues []*node) error {
+	// A RedrivePolicy needs its dead-letter queue, so the policies come last.
+	for _, step := range []func(*sqshttp.Server, *node) error{createQueue, setRedrivePolicy} {
+		for _, q := range queues {
+			err := step(server, q)
+			if err == nil {
+				continue
 			}
-			var values map[string]json.RawMessage
-			if err := d.Decode(&values); err != nil {
-				return err
+			if m := q.cause(err); m != q {
+				return m.errorf("queue %q: %w\n%s", q.name, err, settingHelp(m.name))
 			}
-			if err := cr.create(name.(string), values); err != nil {
-				return err
-			}
+			return q.errorf("queue %q: %w", q.name, err)
 		}
-		_, err := d.Token()
-		return err
-	}
-	if err := read(); err != nil {
-		return fmt.Errorf("%s:%d: %w", path, 1+bytes.Count(text[:d.InputOffset()], []byte("\n")), err)
 	}
 	return nil
 }
 
-// create creates a queue with values from the configuration file.
-func (cr *creator) create(name string, values map[string]json.RawMessage) error {
-	if slices.Contains(cr.names, name) {
-		return fmt.Errorf("queue %q is there twice", name)
-	}
-	cr.names = append(cr.names, name)
-	attributes := make(map[string]string)
-	if strings.HasSuffix(name, ".fifo") {
-		attributes["FifoQueue"] = "true"
-	}
-	var tags json.RawMessage
-	for key, value := range values {
-		switch key {
+// A queueInput is the input of the operations on queues.
+type queueInput struct {
+	QueueName, QueueUrl string
+	Attributes, Tags    map[string]string
+	AttributeNames      []string
+}
+
+func createQueue(server *sqshttp.Server, q *node) error {
+	in := queueInput{QueueName: q.name, QueueUrl: q.name, Attributes: make(map[string]string), Tags: make(map[string]string)}
+	for _, m := range q.members {
+		switch m.name {
 		case "Tags":
-			tags = value
+			for _, tag := range m.members {
+				in.Tags[tag.name] = asText(tag.text)
+			}
 		case "RedrivePolicy":
-			cr.policies[name] = redrivePolicy(value)
 		default:
-			attributes[key] = asText(value)
+			in.Attributes[m.name] = asText(m.text)
 		}
 	}
-	// With -data, the queue may exist already, with other attributes and tags.
-	kind := make(map[string]string)
-	if fifo, ok := attributes["FifoQueue"]; ok {
-		kind["FifoQueue"] = fifo
+	var err error
+	if server.Queue(q.name) == nil {
+		if strings.HasSuffix(q.name, ".fifo") && q.member("FifoQueue") == nil {
+			in.Attributes["FifoQueue"] = "true"
+		}
+		_, err = callSQS(server, "CreateQueue", in)
+	} else {
+		if len(in.Attributes) > 0 {
+			_, err = callSQS(server, "SetQueueAttributes", in)
+		}
+		if err == nil && len(in.Tags) > 0 {
+			_, err = callSQS(server, "TagQueue", in)
+		}
 	}
-	err := cr.call("CreateQueue", map[string]any{"QueueName": name, "Attributes": kind})
-	if err == nil && len(attributes) > len(kind) {
-		err = cr.call("SetQueueAttributes", map[string]any{"QueueUrl": name, "Attributes": attributes})
+	return blame(err)
+}
+
+// blame notes the setting that an error of SQS names first.
+func blame(err error) error {
+	text, ok := err.(refusal)
+	if !ok {
+		return err
 	}
-	if err == nil && tags != nil {
-		err = cr.call("TagQueue", map[string]any{"QueueUrl": name, "Tags": tags})
+	for _, word := range strings.FieldsFunc(string(text), func(r rune) bool { return !unicode.IsLetter(r) }) {
+		switch _, isSetting := queueSettings[word]; {
+		case isSetting:
+			return at(err, word)
+		case word == "Tag" || word == "tags":
+			return at(err, "Tags")
+		case word == "SSE":
+			return at(err, "SqsManagedSseEnabled")
+		case word == "alphanumeric":
+			return at(fmt.Errorf(`%w, as in "orders" or "jobs.fifo"`, err), "FifoQueue")
+		}
 	}
+	return err
+}
+
+func setRedrivePolicy(server *sqshttp.Server, q *node) error {
+	m := q.member("RedrivePolicy")
+	if m == nil {
+		return nil
+	}
+	_, err := callSQS(server, "SetQueueAttributes", queueInput{QueueUrl: q.name, Attributes: map[string]string{m.name: redrivePolicy(m.text)}})
+	return at(err, m.name)
+}
+
+// keptAttributes returns the attributes of a restored queue that neither have their default nor
+// are in the configuration, each as Name=value.
+func keptAttributes(server *sqshttp.Server, q *node) ([]string, error) {
+	defaults := sqshttp.NewServer(sqshttp.Options{})
+	defer defaults.Reset()
+	if err := createQueue(defaults, &node{name: q.name}); err != nil {
+		return nil, err
+	}
+	in := queueInput{QueueUrl: q.name, AttributeNames: slices.Sorted(maps.Keys(queueSettings))}
+	in.AttributeNames = slices.DeleteFunc(in.AttributeNames, func(name string) bool {
+		return name == "Tags" || q.member(name) != nil ||
+			name == "SqsManagedSseEnabled" && q.member("KmsMasterKeyId") != nil // a key switches it off
+	})
+	want, err := callSQS(defaults, "GetQueueAttributes", in)
 	if err != nil {
-		return fmt.Errorf("queue %q: %w", name, err)
+		return nil, err
 	}
-	return nil
+	have, err := callSQS(server, "GetQueueAttributes", in)
+	var kept []string
+	for _, name := range in.AttributeNames {
+		if have[name] != want[name] {
+			kept = append(kept, fmt.Sprintf("%s=%.200s", name, have[name]))
+		}
+	}
+	return kept, err
 }
 
 // asText returns the value of an attribute as the API has it: a string as it is, other values as JSON.
@@ -137,25 +148,33 @@ func redrivePolicy(value json.RawMessage) string {
 	return string(changed)
 }
 
-// call makes a call of the API of SQS.
-func (cr *creator) call(operation string, input any) error {
-	body, err := json.Marshal(input)
+// A refusal is the text of an error of SQS.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// callSQS calls an operation of SQS, and returns the attributes in its reply.
+func callSQS(server *sqshttp.Server, operation string, in queueInput) (map[string]string, error) {
+	body, err := json.Marshal(in)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := http.NewRequest("POST", "http://localhost/", bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.Header.Set("X-Amz-Target", "AmazonSQS."+operation)
-	resp, err := cr.server.Do(r)
+	resp, err := server.Do(r)
 	if err != nil {
-		return err
+		return nil, dataError{err} // only the store can keep the server from answering
 	}
+	var reply struct {
+		Attributes map[string]string
+		Message    refusal
+	}
+	json.NewDecoder(resp.Body).Decode(&reply) // some replies are empty
 	if resp.StatusCode != http.StatusOK {
-		var refused struct{ Message string }
-		json.NewDecoder(resp.Body).Decode(&refused)
-		return fmt.Errorf("%s (memsqs -h lists the attributes and their values)", refused.Message)
+		return nil, reply.Message
 	}
-	return nil
+	return reply.Attributes, nil
 }

@@ -36,13 +36,13 @@ func TestConfigurationFile(t *testing.T) {
 
 func TestBadConfigurationFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"{\n\"a\": {},\n}":                    `:3: invalid character '}'`,
+		"{\n\"a\": {},\n}":                    `:2: remove the comma before '}'`,
 		"[]":                                  `:1: it must be an object of queues, as in {"orders": {}}`,
-		"{\n\"a\": 1}":                        `:2: json: cannot unmarshal number`,
+		"{\n\"a\": 1}":                        `:2: queue "a" must be an object`,
 		"{\n\"a\": {}, \"a\": {}}":            `:2: queue "a" is there twice`,
 		`{"a b": {}}`:                         `:1: queue "a b": Can only include alphanumeric characters`,
-		`{"a": {"VisibilityTimeout": 43201}}`: `:1: queue "a": Invalid value for the parameter VisibilityTimeout. (memsqs -h lists the attributes and their values)`,
-		`{"a": {"RedrivePolicy": {"deadLetterTargetArn": "none", "maxReceiveCount": 1}}}`: `: queue "a": Value`,
+		`{"a": {"VisibilityTimeout": 43201}}`: `:1: queue "a": Invalid value for the parameter VisibilityTimeout.` + "\nVisibilityTimeout must be 0 to 43200",
+		`{"a": {"RedrivePolicy": {"deadLetterTargetArn": "none", "maxReceiveCount": 1}}}`: `:1: queue "a": Value`,
 	} {
 		path := writeConfig(t, text)
 		require.Contains(t, fail(t, 2, "-config", path), "memsqs: "+path+want)

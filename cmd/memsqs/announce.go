@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// An inventory is the part of the start text that says what the server has.
+type inventory struct {
+	queues   []string       // their names
+	restored map[string]int // the number of messages, for the queues from -data
+}
+
+// takeInventory lists the queues, the configured ones first. It warns of attributes that only the
+// data file has.
+func (c *config) takeInventory(server *sqshttp.Server, restored []memsqs.AnyQueue) (*inventory, error) {
+	inv := &inventory{restored: make(map[string]int)}
+	for _, q := range c.queues.members {
+		inv.queues = append(inv.queues, q.name)
+	}
+	for _, q := range restored {
+		name := q.Config().Name
+		inv.restored[name] = q.Stats().Messages
+		declared := c.queues.member(name)
+		if declared == nil {
+			inv.queues = append(inv.queues, name)
+			declared = &node{name: name}
+		}
+		kept, err := keptAttributes(server, declared)
+		if err != nil {
+			return nil, err
+		}
+		if len(kept) > 0 {
+			c.warnf("queue %s keeps attributes from %s that are not in the configuration: %s", name, c.dataFile, strings.Join(kept, ", "))
+		}
+	}
+	return inv, nil
+}
+
+// announce prints how to use the endpoint.
+func (c *config) announce(w io.Writer, addr net.Addr, inv *inventory) {
+	endpoint := "http://" + addr.String()
+	if tcp, ok := addr.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
+		endpoint = fmt.Sprintf("http://localhost:%d", tcp.Port)
+	}
+	fmt.Fprintf(w, "endpoint  %s\n", endpoint)
+	if c.control {
+		fmt.Fprintf(w, "page      %s/\n", endpoint)
+	}
+	for _, name := range inv.queues {
+		fmt.Fprintf(w, "queue     %s/%s/%s\n", endpoint, c.account, name)
+		if n, ok := inv.restored[name]; ok {
+			fmt.Fprintf(w, "          restored from %s, messages: %d\n", c.dataFile, n)
+		}
+	}
+	if len(inv.queues) == 0 {
+		fmt.Fprintln(w, "queue     none; use -queue NAME, or let a program create it")
+	}
+	for _, warning := range c.warnings {
+		fmt.Fprintf(w, "warning   %s\n", warning)
+	}
+	unsigned, credentials := "--no-sign-request ", " AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any"
+	if c.verifyFile != "" {
+		unsigned, credentials = "", ""
+	}
+	fmt.Fprintf(w, "AWS CLI   aws --endpoint-url %s --region %s %ssqs list-queues\n", endpoint, c.region, unsigned)
+	fmt.Fprintf(w, "AWS SDKs  export AWS_ENDPOINT_URL_SQS=%s AWS_REGION=%s AWS_DEFAULT_REGION=%[2]s%[3]s\n", endpoint, c.region, credentials) // Python needs the second region
+	if c.manualClock {
+		fmt.Fprintf(w, "clock     curl -X POST '%s/_memsqs/advance?duration=1h'\n", endpoint)
+	}
+}

@@ -1,0 +1,207 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file reads the files of -config and -verify.
+
+const (
+	configExample = `A file for -config looks like this (memsqs -h has more):
+    {
+      "orders": { "VisibilityTimeout": 60 },
+      "jobs.fifo": { "ContentBasedDeduplication": true }
+    }`
+	keysExample = `A file for -verify looks like this:
+    { "KEY ID": "SECRET" }`
+)
+
+// topicKey begins the name of a topic in a configuration file. No queue has a colon in its name.
+const topicKey = "topic:"
+
+// queueSettings are the members that a queue can have in a configuration file.
+var queueSettings = map[string]struct{ values, example string }{
+	"ContentBasedDeduplication":     {"true or false, in a queue whose name ends in .fifo", `true`},
+	"DeduplicationScope":            {"queue or messageGroup, in a queue whose name ends in .fifo", `"messageGroup"`},
+	"DelaySeconds":                  {"0 to 900 whole seconds", `5`},
+	"FifoQueue":                     {"left out, or true in a queue whose name ends in .fifo", `true`},
+	"FifoThroughputLimit":           {"perQueue or perMessageGroupId, in a queue whose name ends in .fifo", `"perQueue"`},
+	"KmsDataKeyReusePeriodSeconds":  {"60 to 86400 whole seconds", `300`},
+	"KmsMasterKeyId":                {"a text", `"alias/aws/sqs"`},
+	"MaximumMessageSize":            {"1024 to 1048576 bytes", `262144`},
+	"MessageRetentionPeriod":        {"60 to 1209600 whole seconds", `86400`},
+	"Policy":                        {"an object", `{"Version": "2012-10-17", "Statement": []}`},
+	"ReceiveMessageWaitTimeSeconds": {"0 to 20 whole seconds", `20`},
+	"RedriveAllowPolicy":            {"an object", `{"redrivePermission": "denyAll"}`},
+	"RedrivePolicy":                 {"an object that names another queue", `{"deadLetterTargetArn": "orders-dead", "maxReceiveCount": 3}`},
+	"SqsManagedSseEnabled":          {"true or false", `false`},
+	"Tags":                          {"an object of texts", `{"team": "shop"}`},
+	"VisibilityTimeout":             {"0 to 43200 whole seconds", `60`},
+}
+
+// settingHelp says how to write one of queueSettings.
+func settingHelp(name string) string {
+	s := queueSettings[name]
+	return fmt.Sprintf("%s must be %s, as in %[1]q: %[3]s", name, s.values, s.example)
+}
+
+// otherFormats recognise the files of other programs.
+var otherFormats = []struct {
+	name string
+	mark *regexp.Regexp
+}{
+	{"a template of CloudFormation", regexp.MustCompile(`AWSTemplateFormatVersion|AWS::S[QN]S::`)},
+	{"a file of ElasticMQ", regexp.MustCompile(`(?m)^[ \t]*(include classpath|(queues|rest-sqs|node-address)(\s*=?\s*\{|\.\w))|defaultVisibilityTimeout`)},
+	{"a file of goaws", regexp.MustCompile(`(?m)^[ \t]+(Queues|Topics|QueueAttributeDefaults|AccountId):|"Queues"\s*:\s*\[\s*\{\s*"Name"`)},
+	{"the input of aws sqs create-queue", regexp.MustCompile(`"QueueName"\s*:\s*"`)},
+	{"the output of aws sqs list-queues", regexp.MustCompile(`"QueueUrls"\s*:\s*\[`)},
+}
+
+// readFiles reads the files that the flags name, and adds the queues of -queue.
+func (c *config) readFiles() error {
+	for _, path := range c.configFiles {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("-config: %w", err)
+		}
+		if err := c.addConfig(jsonFile{path, toUTF8(text)}); err != nil {
+			return fmt.Errorf("%w\n%s", err, configExample)
+		}
+	}
+	for i, name := range c.queueNames {
+		if slices.Contains(c.queueNames[:i], name) {
+			return fmt.Errorf("-queue: queue %q is there twice", name)
+		}
+		c.addQueue(&node{place: "-queue", name: name})
+	}
+	if path := c.verifyFile; path != "" {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("-verify: %w", err)
+		}
+		if err := c.addKeys(jsonFile{path, toUTF8(text)}); err != nil {
+			return fmt.Errorf("%w\n%s", err, keysExample)
+		}
+	}
+	return nil
+}
+
+// addConfig adds the queues and topics of a configuration file.
+func (c *config) addConfig(f jsonFile) error {
+	root, err := f.parse()
+	if err == nil {
+		err = checkConfig(root)
+	}
+	if err != nil {
+		for _, format := range otherFormats {
+			if match := format.mark.FindIndex(f.text); match != nil {
+				return fmt.Errorf("%s: this looks like %s, which memsqs cannot read", f.place(match[0]), format.name)
+			}
+		}
+		return err
+	}
+	c.warnOfRepeats(root)
+	for _, n := range root.members {
+		if strings.HasPrefix(n.name, topicKey) {
+			c.topics = append(c.topics, n)
+		} else {
+			c.addQueue(n)
+		}
+	}
+	return nil
+}
+
+// addQueue adds a queue. If an earlier file has it too, the later settings win.
+func (c *config) addQueue(q *node) {
+	if earlier := c.queues.member(q.name); earlier != nil {
+		earlier.members = append(earlier.members, q.members...)
+	} else {
+		c.queues.members = append(c.queues.members, q)
+	}
+}
+
+func (c *config) warnOfRepeats(root *node) {
+	for _, n := range root.repeated() {
+		c.warnf("%s: %q is there twice; the last value counts", n.place, n.name)
+	}
+}
+
+// checkConfig checks the form of a configuration file. The server checks the values.
+func checkConfig(root *node) error {
+	if !root.isObject() {
+		return root.errorf(`it must be an object of queues, as in {"orders": {}}`)
+	}
+	// The AWS CLI prints only this member, and only strings. Any other file means a queue.
+	if a := root.member("Attributes"); a != nil && len(root.members) == 1 && len(a.members) > 0 &&
+		!slices.ContainsFunc(a.members, func(m *node) bool { return !m.isString() }) {
+		return a.errorf(`this looks like the output of aws sqs get-queue-attributes; replace "Attributes" with the name of the queue, and remove its ARN, times and counts`)
+	}
+	seen := make(map[string]bool)
+	for _, n := range root.members {
+		kind := "queue"
+		name, isTopic := strings.CutPrefix(n.name, topicKey)
+		if isTopic {
+			kind = "topic"
+		}
+		switch {
+		case seen[n.name]:
+			return n.errorf("%s %q is there twice", kind, name)
+		case !n.isObject() && !n.isNull():
+			return n.errorf("%s %q must be an object of attributes, or {}", kind, name)
+		case !isTopic:
+			if err := checkQueue(n); err != nil {
+				return err
+			}
+		}
+		seen[n.name] = true
+	}
+	return nil
+}
+
+func checkQueue(q *node) error {
+	for _, m := range q.members {
+		if m.name == "Tags" && !m.isObject() && !m.isNull() {
+			return m.errorf("queue %q: %s", q.name, settingHelp(m.name))
+		}
+		if _, ok := queueSettings[m.name]; ok {
+			continue
+		}
+		hint := ""
+		for name := range queueSettings {
+			if strings.EqualFold(name, strings.NewReplacer("_", "", "-", "", " ", "").Replace(m.name)) {
+				hint = fmt.Sprintf("; write %q", name)
+			}
+		}
+		return m.errorf("queue %q: %q is not an attribute that you can set%s", q.name, m.name, hint)
+	}
+	return nil
+}
+
+// addKeys adds the access keys of a file.
+func (c *config) addKeys(f jsonFile) error {
+	root, err := f.parse()
+	if err != nil {
+		return err
+	}
+	if len(root.members) == 0 {
+		return root.errorf("it must be an object with at least one access key")
+	}
+	c.warnOfRepeats(root)
+	c.keys = make(map[string]string)
+	for _, n := range root.members {
+		switch name := strings.ToLower(strings.ReplaceAll(n.name, "_", "")); {
+		case strings.TrimPrefix(name, "aws") == "secretaccesskey":
+			return n.errorf("%q is not an access key id; use the id as the name, and the secret as its value", n.name)
+		case !n.isString() && !n.isNull():
+			return n.errorf("the secret of %q must be a text in quotes", n.name)
+		case asText(n.text) == "":
+			c.warnf("%s: the secret of %q is empty, so no client can use this key", n.place, n.name)
+		}
+		c.keys[n.name] = asText(n.text)
+	}
+	return nil
+}
