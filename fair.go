@@ -6,7 +6,7 @@ import "time"
 // flight is noisy: its messages are received after those of other tenants, so its backlog does not delay
 // them.
 //
-// core.visible has only the first visible message of each quiet tenant. So it takes one step to make a
+// Only the first visible message of a quiet tenant is a candidate. So it takes one step to make a
 // tenant noisy, however many messages it has.
 
 // A tenant is a message group of a standard queue.
@@ -27,15 +27,9 @@ var noisyMessages = 30 // a variable for tests
 
 const noisyTime = 5 * time.Minute
 
-// join puts m into the message group with the given id, unless that is empty. q.mu must be held.
-func (q *core) join(m *message, id string) {
-	if id == "" {
-		return
-	}
-	q.groups.add(m, id)
-	if g := m.group; !q.fifo && g.tenant == nil {
-		g.tenant = &tenant{id: g.id, number: q.newNumber()}
-	}
+func (o *order) newTenant(id string) *tenant {
+	o.lastTenant++
+	return &tenant{id: id, number: o.lastTenant}
 }
 
 // tenant returns the tenant of m, or nil if m has none.
@@ -46,35 +40,37 @@ func (m *message) tenant() *tenant {
 	return m.group.tenant
 }
 
-// addVisible makes a message of t available to receives. q.mu must be held.
-func (q *core) addVisible(t *tenant, m *message) {
+// addFair is add for a message of a tenant.
+func (o *order) addFair(m *message) {
+	t := m.tenant()
 	first, ok := t.visible.first()
 	t.visible.insert(m.due, m)
 	if !t.noisy && !(ok && first.before(m.due)) {
 		if ok {
-			q.visible.remove(first.moment)
+			o.removeCandidate(first.value)
 		}
-		q.visible.insert(m.due, m)
+		o.addCandidate(m)
 	}
 }
 
-// removeVisible is the reverse of addVisible. q.mu must be held.
-func (q *core) removeVisible(t *tenant, m *message) {
+// removeFair is remove for a message of a tenant.
+func (o *order) removeFair(m *message) {
+	t := m.tenant()
 	first, _ := t.visible.first()
 	t.visible.remove(m.due)
 	next, ok := t.visible.first()
 	switch {
 	case t.noisy && !ok:
-		q.setNoisy(t, false)
+		o.setNoisy(t, false)
 	case !t.noisy && first.value == m:
-		q.visible.remove(m.due)
+		o.removeCandidate(m)
 		if ok {
-			q.visible.insert(next.moment, next.value)
+			o.addCandidate(next.value)
 		}
 	}
 }
 
-// place returns the place of a noisy tenant in core.noisy: by its messages in flight, and if there are none, by how
+// place returns the place of a noisy tenant in order.noisy: by its messages in flight, and if there are none, by how
 // long that has been so.
 func (t *tenant) place() moment {
 	if t.inFlight == 0 {
@@ -83,42 +79,65 @@ func (t *tenant) place() moment {
 	return moment{int64(t.inFlight), t.number}
 }
 
-// markNoisy makes the tenants of received messages noisy if they have too many in flight. q.mu must be held.
-func (q *core) markNoisy(batch []*message) {
+// countInFlight adds n to the messages in flight of the tenant of m, if it has one.
+func (o *order) countInFlight(m *message, n int, now int64) {
+	t := m.tenant()
+	if t == nil {
+		return
+	}
+	if t.noisy {
+		o.noisy.remove(t.place())
+	}
+	t.inFlight += n
+	t.changed = now
+	if t.noisy {
+		o.noisy.insert(t.place(), t)
+	}
+}
+
+// markNoisy makes the tenants of received messages noisy if they have too many in flight.
+func (o *order) markNoisy(batch []*message, allInFlight int) {
 	for _, m := range batch {
 		t := m.tenant()
-		if t != nil && !t.noisy && t.inFlight >= noisyMessages && 10*t.inFlight > q.inFlight && t.visible.len() > 0 {
-			q.setNoisy(t, true)
+		if t != nil && !t.noisy && t.inFlight >= noisyMessages && 10*t.inFlight > allInFlight && t.visible.len() > 0 {
+			o.setNoisy(t, true)
 		}
 	}
 }
 
-// setNoisy makes a tenant with visible messages noisy, or a noisy one quiet. q.mu must be held.
-func (q *core) setNoisy(t *tenant, noisy bool) {
+// setNoisy makes a tenant with visible messages noisy, or a noisy one quiet.
+func (o *order) setNoisy(t *tenant, noisy bool) {
 	t.noisy = noisy
 	first, ok := t.visible.first()
 	if noisy {
-		q.visible.remove(first.moment)
-		q.noisy.insert(t.place(), t)
+		o.removeCandidate(first.value)
+		o.noisy.insert(t.place(), t)
 		return
 	}
-	q.noisy.remove(t.place())
+	o.noisy.remove(t.place())
 	if ok {
-		q.visible.insert(first.moment, first.value)
+		o.addCandidate(first.value)
 	}
 }
 
-// firstVisible returns the message that the next receive gets, or nil. Before that, it makes tenants quiet that have
-// had no message in flight for noisyTime. q.mu must be held.
-func (q *core) firstVisible() *message {
-	quietest, ok := q.noisy.first()
-	for ok && quietest.value.inFlight == 0 && q.now-quietest.value.changed >= int64(noisyTime) {
-		q.setNoisy(quietest.value, false)
-		quietest, ok = q.noisy.first()
+// firstNoisy returns the first message of the least noisy tenant, or nil. Before that, it makes
+// tenants quiet that have had no message in flight for noisyTime.
+func (o *order) firstNoisy(now int64) *message {
+	for e, ok := o.noisy.first(); ok; e, ok = o.noisy.first() {
+		t := e.value
+		if t.inFlight > 0 || now-t.changed < int64(noisyTime) {
+			first, _ := t.visible.first()
+			return first.value
+		}
+		o.setNoisy(t, false)
 	}
-	first, visible := q.visible.first()
-	if !visible && ok {
-		first, _ = quietest.value.visible.first()
+	return nil
+}
+
+// noisyTenants returns the ids of the noisy tenants.
+func (o *order) noisyTenants() (ids []string) {
+	for t := range o.noisy.from(beginning) {
+		ids = append(ids, t.id)
 	}
-	return first.value
+	return ids
 }

@@ -29,9 +29,9 @@ func (q *core) checkMessages() error {
 	for m := range q.all.from(beginning) {
 		name := fmt.Sprintf("message %d (%v)", m.stored.number, m.state)
 		inHidden, _ := q.hidden.get(m.due)
-		inVisible, _ := q.visible.get(m.due)
-		canBeNext := m.isFirst() // of its FIFO group, or without a group
-		if !q.fifo && m.group != nil {
+		inVisible, _ := q.visible.timelineOf(m).get(m.due)
+		canBeNext := !q.fifo || m.isHead()
+		if !q.fifo && m.group != nil && !m.interrupted {
 			first, _ := m.tenant().visible.first()
 			canBeNext = first.value == m && !m.tenant().noisy
 		}
@@ -69,9 +69,13 @@ func (q *core) checkMessages() error {
 	if retrying != q.retrying {
 		return fmt.Errorf("%d messages are retrying; the queue has %d", retrying, q.retrying)
 	}
-	if inFlight != q.inFlight || hidden != q.hidden.len() || visible != q.visible.len() {
+	if m := q.visible.trial; m != nil && (m.state != InFlight || m.retrying || m.due == moment{}) {
+		return fmt.Errorf("message %d is on trial, but no receiver has it", m.stored.number)
+	}
+	candidates := q.visible.candidates.len() + q.visible.interrupted.len()
+	if inFlight != q.inFlight || hidden != q.hidden.len() || visible != candidates {
 		return fmt.Errorf("%d in flight, %d hidden, %d visible; the queue has %d, %d, %d",
-			inFlight, hidden, visible, q.inFlight, q.hidden.len(), q.visible.len())
+			inFlight, hidden, visible, q.inFlight, q.hidden.len(), candidates)
 	}
 	return nil
 }
@@ -79,7 +83,7 @@ func (q *core) checkMessages() error {
 // checkGroups checks that each group has its messages in the order of the queue.
 func (q *core) checkGroups() error {
 	messages := 0
-	for id, g := range q.groups.byID {
+	for id, g := range q.visible.groups.byID {
 		if g.id != id || g.first == nil || g.first.prev.next != nil {
 			return fmt.Errorf("group %q is empty or badly linked", id)
 		}
@@ -111,14 +115,14 @@ func (q *core) checkTenants() error {
 	for m := range q.all.from(beginning) {
 		switch {
 		case m.group == nil:
-		case m.state == Visible:
+		case m.state == Visible && !m.interrupted:
 			visible[m.tenant()]++
 		case m.state == InFlight:
 			inFlight[m.tenant()]++
 		}
 	}
 	noisy := 0
-	for id, g := range q.groups.byID {
+	for id, g := range q.visible.groups.byID {
 		t := g.tenant
 		if t.noisy {
 			noisy++
@@ -127,8 +131,8 @@ func (q *core) checkTenants() error {
 			return fmt.Errorf("tenant %q has %d visible, %d in flight; noisy: %v; the queue has %d, %d", id, t.visible.len(), t.inFlight, t.noisy, visible[t], inFlight[t])
 		}
 	}
-	if noisy != q.noisy.len() {
-		return fmt.Errorf("%d tenants are noisy, the queue has %d", noisy, q.noisy.len())
+	if noisy != q.visible.noisy.len() {
+		return fmt.Errorf("%d tenants are noisy, the queue has %d", noisy, q.visible.noisy.len())
 	}
 	return nil
 }
@@ -143,8 +147,8 @@ func (q *core) checkWaiting() error {
 		return fmt.Errorf("%d queues to wake, %d messages in the inbox", len(q.wake), len(q.inbox.transfers))
 	case n == 0 && (q.timer != nil || len(q.waiting.byAttempt) > 0):
 		return fmt.Errorf("no receive waits, but there is a timer or an attempt")
-	case n > 0 && q.visible.len() > 0 && q.freeInFlight() > 0:
-		return fmt.Errorf("%d receives wait, but %d messages are visible", n, q.visible.len())
+	case n > 0 && (q.visible.candidates.len() > 0 || q.visible.interrupted.len() > 0 && q.visible.trial == nil) && q.freeInFlight() > 0:
+		return fmt.Errorf("%d receives wait, but %d messages are visible", n, q.all.len()-q.hidden.len())
 	case n > 0 && (q.timer == nil || q.timerAt > q.nextDue()):
 		return fmt.Errorf("%d receives wait, but the timer is missing or late", n)
 	}

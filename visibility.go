@@ -28,24 +28,16 @@ func (q *core) show(m *message) {
 		q.totals.Returned++
 	}
 	m.state = Visible
-	switch t := m.tenant(); {
-	case t != nil:
-		q.addVisible(t, m)
-	case m.isFirst():
-		q.visible.insert(m.due, m)
-	}
+	q.visible.add(m)
 }
 
 // unschedule takes m out of hidden or visible. q.mu must be held.
 func (q *core) unschedule(m *message) {
-	switch t := m.tenant(); {
-	case m.state != Visible:
-		q.hidden.remove(m.due)
-	case t != nil:
-		q.removeVisible(t, m)
-	case m.isFirst():
-		q.visible.remove(m.due)
+	if m.state == Visible {
+		q.visible.remove(m)
+		return
 	}
+	q.hidden.remove(m.due)
 	if m.state == InFlight {
 		q.countInFlight(m, -1)
 	}
@@ -107,6 +99,7 @@ func (q *core) changeVisibility(c VisibilityChange) error {
 	}
 	if c.Failure != (Failure{}) && m.receives > 0 && r.isLatest(m) {
 		m.fail(c.Failure)
+		q.visible.endAttempt(m)
 	}
 	q.schedule(m, c.Timeout, state)
 	q.report(EventVisibilityChanged, m)

@@ -1,0 +1,115 @@
+package memsqs
+
+// An order has the visible messages of a queue, and says which one comes next. It knows nothing else
+// of its queue, whose mutex guards it.
+//
+// Not every visible message is a candidate for the next receive. In a FIFO queue, only the head of a
+// message group is: see fifo.go. In a standard queue, only the first message of a quiet tenant is, and
+// each message without a tenant: see fair.go. The candidate that has been visible for longest wins.
+//
+// Messages that were interrupted by a crash come before the others, but one at a time, because
+// one of them may have caused the crash.
+type order struct {
+	fifo   bool
+	groups groups
+
+	candidates  timeline[*message] // by when they became visible
+	interrupted timeline[*message] // the candidates that were interrupted; likewise
+	trial       *message           // the interrupted message that a receiver has, or nil
+
+	noisy      timeline[*tenant] // by their number of messages in flight
+	lastTenant uint64            // the number of the latest tenant
+}
+
+// join puts a new message into its message group, unless groupID is empty.
+func (o *order) join(m *message, groupID string) {
+	if groupID == "" {
+		return
+	}
+	o.groups.add(m, groupID)
+	if !o.fifo && m.group.tenant == nil {
+		m.group.tenant = o.newTenant(m.group.id)
+	}
+}
+
+// leave forgets a message that leaves the queue. If it was visible, call remove first.
+func (o *order) leave(m *message) {
+	o.endAttempt(m)
+	switch {
+	case o.fifo:
+		o.leaveFIFO(m)
+	case m.group != nil:
+		o.groups.remove(m)
+	}
+}
+
+// add adds a message that has become visible at m.due.
+func (o *order) add(m *message) {
+	o.endAttempt(m)
+	switch {
+	case o.fifo:
+		o.addFIFO(m)
+	case m.group != nil && !m.interrupted:
+		o.addFair(m)
+	default:
+		o.addCandidate(m)
+	}
+}
+
+// remove is the reverse of add.
+func (o *order) remove(m *message) {
+	switch {
+	case o.fifo:
+		o.removeFIFO(m)
+	case m.group != nil && !m.interrupted:
+		o.removeFair(m)
+	default:
+		o.removeCandidate(m)
+	}
+}
+
+func (o *order) addCandidate(m *message)    { o.timelineOf(m).insert(m.due, m) }
+func (o *order) removeCandidate(m *message) { o.timelineOf(m).remove(m.due) }
+
+func (o *order) timelineOf(m *message) *timeline[*message] {
+	if m.interrupted {
+		return &o.interrupted
+	}
+	return &o.candidates
+}
+
+// first returns the message that comes next, or nil.
+func (o *order) first(now int64) *message {
+	if e, ok := o.interrupted.first(); ok && o.trial == nil {
+		return e.value
+	}
+	noisy := o.firstNoisy(now) // which can add candidates
+	if e, ok := o.candidates.first(); ok {
+		return e.value
+	}
+	return noisy
+}
+
+// hasBefore reports whether a candidate became visible before the given moment.
+func (o *order) hasBefore(at moment) bool {
+	e, ok := o.candidates.first()
+	return ok && e.before(at)
+}
+
+// holdsBack reports whether m must wait for the trial of another interrupted message.
+func (o *order) holdsBack(m *message) bool { return m.interrupted && o.trial != nil }
+
+// startAttempt removes a message that goes to a receiver.
+func (o *order) startAttempt(m *message) {
+	o.remove(m)
+	if m.interrupted {
+		m.interrupted, o.trial = false, m
+	}
+}
+
+// endAttempt notes that no receiver has m.
+func (o *order) endAttempt(m *message) {
+	if o.trial == m {
+		o.trial = nil
+	}
+}

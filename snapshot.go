@@ -1,0 +1,147 @@
+package memsqs
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// A Snapshot is the state in which a new queue starts. The example shows how a store keeps it.
+type Snapshot struct {
+	// Key has two random numbers, from which the queue makes its receipt handles. Use the same Key after each
+	// restart, so that receipt handles stay valid.
+	Key [2]uint64
+
+	// Mark is that of the latest Change. The time since then counts for delays, timeouts and retention.
+	Mark
+
+	// Messages has the latest Record of each message, sorted by Position.Number. Nil means that there are no messages.
+	//
+	// The program can stop when another queue has reported EventMoved, and this one has not yet reported EventArrived. Then
+	// the latest Record is in Change.Moved. Put such records first, in the order of their changes.
+	Messages iter.Seq[Record]
+
+	// Queue returns the open queue with the given name, or nil. Redrive uses it to find the queue from which a dead
+	// letter came.
+	Queue func(name string) AnyQueue
+
+	// Removed has the messages of a FIFO queue that were sent or arrived in the last five minutes and are gone, so that
+	// the queue knows their deduplication ids. Older messages have no effect.
+	Removed iter.Seq[Record]
+}
+
+// age returns how old the queue of a snapshot is. A nil snapshot is that of a new queue.
+func (s *Snapshot) age(now time.Time) time.Duration {
+	switch {
+	case s == nil:
+		return 0
+	case s.Time.IsZero():
+		return s.Age
+	}
+	return s.Age + max(0, now.Round(0).Sub(s.Time.Round(0)))
+}
+
+// restore puts the messages of a snapshot into the queue, which is new. q.mu must be held.
+func (q *core) restore(s *Snapshot) {
+	if s.Key != [2]uint64{} {
+		q.key = s.Key
+	}
+	q.findQueue = s.Queue
+	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
+	var ids []restoredID
+	if s.Removed != nil && q.fifo {
+		for r := range s.Removed {
+			ids = q.appendID(ids, &r)
+		}
+	}
+	if s.Messages != nil {
+		for r := range s.Messages {
+			q.restoreMessage(&r)
+			ids = q.appendID(ids, &r)
+		}
+	}
+	q.restoreIDs(ids)
+}
+
+// restoreMessage puts a stored message into the queue, or into its inbox. q.mu must be held.
+func (q *core) restoreMessage(r *Record) {
+	m := r.message()
+	isNew := r.ReceiveCount == 0 && r.DeadLetterSource == "" // sent or redriven, and not received since
+	if r.Position.Number == 0 {                              // after EventMoved
+		t := transfer{message: m, groupID: r.GroupID}
+		if isNew {
+			t.moved = new(atomic.Int64) // by a redrive
+		} else if !q.fifo {
+			t.age = max(0, q.showTime(q.epoch+q.now).Sub(r.SentAt))
+		}
+		q.inbox.transfers = append(q.inbox.transfers, t)
+		return
+	}
+	m.stored = moment{int64(r.Position.Stored), r.Position.Number}
+	m.due = moment{int64(r.Position.Due), r.Position.DueNumber}
+	if q.fifo && isNew {
+		m.due.at = m.stored.at + int64(q.config().Delay) // which may have changed (rule 5.6)
+	}
+	q.visible.join(m, r.GroupID)
+	q.all.insert(m.stored, m)
+	q.account.change(m.usage())
+	if m.due.at <= q.now {
+		q.show(m)
+		return
+	}
+	m.state = Delayed
+	if m.receives > 0 {
+		m.state = InFlight
+		q.countInFlight(m, 1)
+	}
+	q.hidden.insert(m.due, m)
+}
+
+// message returns the message of r, which is in no queue yet.
+func (r *Record) message() *message {
+	m := &message{
+		id: r.ID, body: r.Body, dedupID: r.DeduplicationID,
+		sentAt: r.SentAt.UnixNano(), receives: uint32(r.ReceiveCount), receivedAt: int64(r.Position.Received),
+		retrying: r.Retrying, interrupted: r.Interrupted,
+	}
+	if m.receives > 0 {
+		m.firstReceivedAt = r.FirstReceivedAt.UnixNano()
+	}
+	if len(r.Attributes) > 0 || r.TraceHeader != "" || r.DeadLetterSource != "" || r.Position.EarlierReceives > 0 {
+		m.extra = &extra{
+			attributes: r.Attributes, traceHeader: r.TraceHeader,
+			sourceName: r.DeadLetterSource, earlierReceives: uint32(r.Position.EarlierReceives),
+		}
+	}
+	if r.Failure != (Failure{}) {
+		m.needExtra().failure = new(r.Failure)
+	}
+	return m
+}
+
+// A restoredID is an entry for core.sentIDs.
+type restoredID struct {
+	key string
+	recentEntry[sentMessage]
+}
+
+// appendID appends the deduplication id of r, if it is still taken. q.mu must be held.
+func (q *core) appendID(ids []restoredID, r *Record) []restoredID {
+	stored := min(int64(r.Position.Stored), q.now)
+	if !q.fifo || r.Position.Number == 0 || q.now-stored >= int64(rememberFor) {
+		return ids
+	}
+	key := q.dedupKey(r.GroupID, r.DeduplicationID)
+	return append(ids, restoredID{key, recentEntry[sentMessage]{sentMessage{r.ID, r.Position.Number}, stored}})
+}
+
+// restoreIDs remembers deduplication ids, in the order in which they were sent. q.mu must be held.
+func (q *core) restoreIDs(ids []restoredID) {
+	slices.SortStableFunc(ids, func(a, b restoredID) int { return cmp.Compare(a.added, b.added) })
+	for _, id := range ids {
+		q.sentIDs.remove(id.key)
+		q.sentIDs.add(id.key, id.value, id.added)
+	}
+}
