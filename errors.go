@@ -42,6 +42,10 @@ var (
 	// matches ErrInvalidParameterValue.
 	ErrMessageGone = fmt.Errorf("%w: message is gone", ErrInvalidParameterValue)
 
+	// ErrNoSource means that a message cannot go back to its source, because it did not come from
+	// another queue as a dead letter.
+	ErrNoSource = errors.New("message has no source queue")
+
 	// ErrTooManyInFlight means that too many messages are in flight. Only a receive without a
 	// wait time returns it, and only from a standard queue.
 	ErrTooManyInFlight = errors.New("too many messages in flight")

@@ -120,7 +120,7 @@ func ExampleQueue_Configure() {
 	fmt.Println(err)
 	fmt.Println(q.Config().Retention)
 	// Output:
-	// memsqs: invalid configuration: Delay is 1h0m0s; it must be 0s to 15m0s
+	// memsqs: invalid configuration: Delay is 1h0m0s; it must be 0s to 15m0s; to send a message at any later time, use package github.com/memsqs/memsqs/outbox
 	// 96h0m0s
 }
 

@@ -10,7 +10,8 @@ type Explanation struct {
 	Reason Reason
 
 	// Next is the hidden message that becomes visible first, at its InvisibleUntil. It is set if the reason is
-	// ReasonHidden, ReasonGroup or ReasonInFlightLimit.
+	// ReasonHidden, ReasonGroup or ReasonInFlightLimit. With ReasonInterrupted, it is the message that is
+	// being tried.
 	Next MessageState
 }
 
@@ -23,6 +24,7 @@ const (
 	ReasonHidden        Reason = "all messages are delayed or in flight"
 	ReasonGroup         Reason = "the visible messages wait for an earlier message of their group"
 	ReasonInFlightLimit Reason = "as many messages are in flight as MaxInFlight allows"
+	ReasonInterrupted   Reason = "a crash has interrupted the visible messages, so they are tried one at a time"
 	ReasonDeadLetters   Reason = "the visible messages have been received too often; a receive moves them to the dead-letter queue"
 )
 
@@ -42,54 +44,74 @@ func (e Explanation) String() string {
 	if e.Next.GroupID != "" {
 		group = fmt.Sprintf(" of group %q", e.Next.GroupID)
 	}
-	return fmt.Sprintf("%s; the next to become visible is message %s%s, which is %s until %s", e.Reason, e.Next.ID, group, state, e.Next.InvisibleUntil.Format(time.RFC3339Nano))
+	next := "the next to become visible is"
+	if e.Reason == ReasonInterrupted {
+		next = "they wait for"
+	}
+	return fmt.Sprintf("%s; %s message %s%s, which is %s until %s", e.Reason, next, e.Next.ID, group, state, e.Next.InvisibleUntil.Format(time.RFC3339Nano))
 }
 
 // Explain says why a receive would return no messages now. If it would return one, the Reason is
 // empty.
 //
-// Explain can be slow, because it looks at all messages.
+// Explain can be slow, because it may look at all messages.
 func (q *core) Explain() Explanation {
-	var e Explanation
-	messages := q.Peek(q.Stats().Messages)
-	inFlight, visible, dead := 0, 0, 0
-	found := false                // a message that a receive would return
-	held := make(map[string]bool) // FIFO groups with a hidden message
-	for _, m := range messages {
-		switch {
-		case m.State != Visible:
-			if m.State == InFlight {
-				inFlight++
-			}
-			held[m.GroupID] = true
-			if e.Next.ID == "" || m.InvisibleUntil.Before(e.Next.InvisibleUntil) {
-				e.Next = m
-			}
-		case q.fifo && held[m.GroupID]:
-			visible++
-		case m.ReceivedTooOften:
-			visible++
-			dead++
-		default:
-			visible++
-			found = true
+	found := make(map[Reason]bool)
+	for reason := range scan(q, maxSteps, q.obstacle) {
+		if found[reason] = true; reason == "" {
+			break
 		}
 	}
 	switch {
 	case q.Err() != nil:
 		return Explanation{Reason: ReasonClosed}
-	case len(messages) == 0:
+	case len(found) == 0:
 		return Explanation{Reason: ReasonEmpty}
-	case inFlight >= q.config().MaxInFlight:
-		e.Reason = ReasonInFlightLimit
-	case found:
+	case q.Stats().InFlight >= q.config().MaxInFlight:
+		return q.explainWithNext(ReasonInFlightLimit)
+	case found[""]:
 		return Explanation{}
-	case dead > 0:
+	case found[ReasonDeadLetters]:
 		return Explanation{Reason: ReasonDeadLetters}
-	case visible > 0:
-		e.Reason = ReasonGroup
-	default:
-		e.Reason = ReasonHidden
+	case found[ReasonInterrupted]:
+		return q.explainWithNext(ReasonInterrupted)
+	case found[ReasonGroup]:
+		return q.explainWithNext(ReasonGroup)
 	}
-	return e
+	return q.explainWithNext(ReasonHidden)
+}
+
+// obstacle returns why a receive cannot start with m, or "" if it can. q.mu must be held.
+func (q *core) obstacle(m *message) Reason {
+	switch {
+	case m.state != Visible:
+		return ReasonHidden
+	case q.fifo && !m.isHead():
+		return ReasonGroup
+	case q.visible.holdsBack(m):
+		return ReasonInterrupted
+	}
+	for ; m != nil && m.state == Visible && !q.visible.holdsBack(m); m = q.visible.follower(m) {
+		if !q.isDeadLetter(m) {
+			return ""
+		}
+	}
+	return ReasonDeadLetters
+}
+
+// explainWithNext returns an Explanation with the message for which receives wait.
+func (q *core) explainWithNext(reason Reason) Explanation {
+	q.lock()
+	first, _ := q.hidden.first()
+	m := first.value
+	if reason == ReasonInterrupted {
+		m = q.visible.trial
+	}
+	var next peeked
+	if m != nil {
+		next = q.peek(m)
+	}
+	q.unlock()
+	next.Body, _ = q.load(next.body) // the explanation holds without the body
+	return Explanation{reason, next.MessageState}
 }

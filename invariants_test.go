@@ -48,7 +48,7 @@ func (q *core) checkMessages() error {
 			return fmt.Errorf("%s was received %d times", name, m.receives)
 		case m.receives < m.earlierReceives():
 			return fmt.Errorf("%s was received %d times, and %d times in other queues", name, m.receives, m.earlierReceives())
-		case m.body == "":
+		case m.bodySize() == 0:
 			return fmt.Errorf("%s has no body", name)
 		case m.group == nil && q.fifo:
 			return fmt.Errorf("%s is in no group", name)

@@ -1,6 +1,8 @@
 package memsqs
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -24,6 +26,29 @@ type Syncer interface {
 	// Sync returns when everything written before the call is safe. Many goroutines call it at once, and the
 	// queue is not locked. If it returns an error, the queue is closed, and its calls return that error.
 	Sync() error
+}
+
+// A ContextSyncer is a [Syncer] that lets a call stop waiting, for example for a disk that hangs.
+type ContextSyncer interface {
+	Syncer
+
+	// SyncContext is called in place of Sync, with the context of the call to the queue. If its error
+	// matches ctx.Err(), the call returns that error, and the queue stays open. The call has then taken
+	// effect, but a crash can undo it. The messages of a receive stay in flight without a receiver, so
+	// do not give up on a sync that is about to end.
+	SyncContext(ctx context.Context) error
+}
+
+// A LazyJournal is a [Journal] that needs no bodies, or loads them itself. If a message has a
+// [StoredBody], its [Record] has that and no Body.
+//
+// Other journals always get the Body, unless it is damaged. The queue loads it for them while it is
+// locked, so all calls wait for the disk.
+type LazyJournal interface {
+	Journal
+
+	// LoadsBodies marks the type. It is never called.
+	LoadsBodies()
 }
 
 // A Change is a change to a message. When a delay or a visibility timeout ends, the message becomes
@@ -68,6 +93,9 @@ const (
 type Record struct {
 	MessageState // has no receipt handle; do not change its Attributes
 	Position     Position
+
+	// StoredBody takes the place of Body, unless it is nil. See [LazyJournal].
+	StoredBody StoredBody `json:"-"`
 }
 
 // A Position is the place of a message in its queue. A store keeps it as it is.
@@ -102,11 +130,11 @@ func (q *core) record(m *message) Record {
 	if m == nil {
 		return Record{}
 	}
-	return Record{q.peek(m), Position{
+	return Record{q.state(m), Position{
 		m.stored.number, m.due.number,
 		time.Duration(m.stored.at), time.Duration(m.due.at), time.Duration(m.receivedAt),
 		int(m.earlierReceives()),
-	}}
+	}, m.storedBody()}
 }
 
 // write writes c to the journals, unless the queue is closed: another queue may have taken its place. q.mu must be held.
@@ -117,21 +145,62 @@ func (q *core) write(c Change) {
 	c.Queue = q.config().Name
 	c.Mark = Mark{q.showTime(q.epoch + q.now), time.Duration(q.now), q.lastNumber}
 	q.change = c // so that c needs no memory of its own
+	whole, err := q.withBody(&q.change)
+	if err != nil {
+		q.close(err)
+		return
+	}
 	for _, j := range q.config().Journals {
-		if err := j.Write(&q.change); err != nil {
+		change := &q.change
+		if needsBodies(j) {
+			change = whole
+		}
+		if err := j.Write(change); err != nil {
 			q.close(err)
 		}
 	}
 }
 
-// sync calls the Sync method of the journals. It returns err, unless the queue was closed with an error, for example
-// that of a journal. The queue must not be locked.
-func (q *core) sync(err error) error {
+func needsBodies(j Journal) bool {
+	_, lazy := j.(LazyJournal)
+	return !lazy
+}
+
+// withBody returns c for the journals that need bodies. Call it before the store hears of c,
+// because the store can then drop the body.
+func (q *core) withBody(c *Change) (*Change, error) {
+	if c.Message.StoredBody == nil || !slices.ContainsFunc(q.config().Journals, needsBodies) {
+		return c, nil
+	}
+	body, err := c.Message.StoredBody.Load()
+	if err != nil && !errors.Is(err, ErrMessageGone) {
+		return nil, err
+	}
+	whole := *c
+	whole.Message.Body, whole.Message.StoredBody = body, nil
+	if c.Moved != nil {
+		whole.Moved = new(*c.Moved)
+		whole.Moved.Body, whole.Moved.StoredBody = body, nil
+	}
+	return &whole, nil
+}
+
+// sync waits until the changes of a call are safe. It returns err, unless a journal has stopped
+// waiting or the queue was closed with an error, for example that of a journal. The queue must not
+// be locked.
+func (q *core) sync(ctx context.Context, err error) error {
 	for _, j := range q.config().Journals {
-		if s, ok := j.(Syncer); ok {
-			if failure := s.Sync(); failure != nil {
-				q.CloseWithError(failure)
+		var failure error
+		switch s := j.(type) {
+		case ContextSyncer:
+			if failure = s.SyncContext(ctx); failure != nil && errors.Is(failure, ctx.Err()) {
+				return failure
 			}
+		case Syncer:
+			failure = s.Sync()
+		}
+		if failure != nil {
+			q.CloseWithError(failure)
 		}
 	}
 	if !q.opened.Load() && q.failure != nil {

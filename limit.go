@@ -19,6 +19,10 @@ type Limit struct {
 
 	// If Wait is true, sends wait until there is room, in the order in which they came. Otherwise they return
 	// ErrQueueFull.
+	//
+	// A send waits for as long as its context allows. A message in flight still takes room, so handlers
+	// that send to a queue with the same full Limit block each other: none ends, and none frees room.
+	// Give such sends a deadline, or give that queue another Limit.
 	Wait bool
 
 	mu       sync.Mutex // guards the fields below; locked after a queue
@@ -60,9 +64,9 @@ func (q *core) reserveRoom(ctx context.Context, in []SendInput, messages []*mess
 
 // usage returns what m counts towards a Limit.
 func (m *message) usage() usage {
-	u := usage{1, len(m.body)}
+	u := usage{1, m.bodySize()}
 	if m.extra != nil {
-		u.bytes += attributesSize(m.extra.attributes)
+		u.bytes += m.extra.attributes.size()
 	}
 	return u
 }

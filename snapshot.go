@@ -30,6 +30,11 @@ type Snapshot struct {
 	// Removed has the messages of a FIFO queue that were sent or arrived in the last five minutes and are gone, so that
 	// the queue knows their deduplication ids. Older messages have no effect.
 	Removed iter.Seq[Record]
+
+	// StoreBody is for a store that keeps bodies outside of memory. It can be nil. The queue calls it
+	// while it is locked, just before each EventSent, and keeps the result in place of the body. If the
+	// result is nil, the queue keeps the body. The store must be a [LazyJournal].
+	StoreBody func(body string) StoredBody
 }
 
 // age returns how old the queue of a snapshot is. A nil snapshot is that of a new queue.
@@ -48,7 +53,7 @@ func (q *core) restore(s *Snapshot) {
 	if s.Key != [2]uint64{} {
 		q.key = s.Key
 	}
-	q.findQueue = s.Queue
+	q.findQueue, q.storeBody = s.Queue, s.StoreBody
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
 	var ids []restoredID
 	if s.Removed != nil && q.fifo {
@@ -111,10 +116,14 @@ func (r *Record) message() *message {
 	}
 	if len(r.Attributes) > 0 || r.TraceHeader != "" || r.DeadLetterSource != "" || r.Position.EarlierReceives > 0 {
 		m.extra = &extra{
-			attributes: r.Attributes, traceHeader: r.TraceHeader,
+			attributes: make(attributes, 0, len(r.Attributes)), traceHeader: r.TraceHeader,
 			sourceName: r.DeadLetterSource, earlierReceives: uint32(r.Position.EarlierReceives),
 		}
 	}
+	for name, a := range r.Attributes {
+		m.extra.attributes = append(m.extra.attributes, packAttribute(name, a))
+	}
+	m.setStoredBody(r.StoredBody)
 	if r.Failure != (Failure{}) {
 		m.needExtra().failure = new(r.Failure)
 	}

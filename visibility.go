@@ -57,7 +57,7 @@ func (q *core) ChangeVisibility(ctx context.Context, receiptHandle string, timeo
 	}
 	err := q.changeVisibility(VisibilityChange{ReceiptHandle: receiptHandle, Timeout: timeout})
 	q.unlock()
-	return q.sync(err)
+	return q.sync(ctx, err)
 }
 
 // ChangeVisibilityBatch is [Queue.ChangeVisibility] for 1 to 10 messages. If some of them

@@ -1,0 +1,198 @@
+package memsqs
+
+import (
+	"errors"
+	"iter"
+	"time"
+)
+
+// Peek returns up to max messages without receiving them, in the order in which they were sent. It
+// also works when the queue is closed.
+//
+// The messages have receipt handles that never expire, not even in a [FIFOQueue]. You can use them
+// to delete any message, and to change its visibility timeout.
+//
+// Peek copies the messages. To look at many, use [Browse]. A body is empty if a store keeps it and
+// has failed or is closed.
+func (q *core) Peek(max int) []MessageState {
+	n := min(max, q.Stats().Messages)
+	if n <= 0 {
+		return nil
+	}
+	states := make([]MessageState, 0, n)
+	for p := range scan(q, max, q.peek) {
+		var err error
+		if p.Body, err = q.load(p.body); errors.Is(err, ErrMessageGone) {
+			continue
+		}
+		if states = append(states, p.MessageState); len(states) == max {
+			break
+		}
+	}
+	return states
+}
+
+// A peeked is a result of Peek whose body is not loaded yet.
+type peeked struct {
+	MessageState
+	body bodyRef
+}
+
+// peek is Peek for one message. q.mu must be held.
+func (q *core) peek(m *message) peeked {
+	p := peeked{q.state(m), m.bodyRef()}
+	p.ReceiptHandle = q.peekHandle(m.stored)
+	return p
+}
+
+// state describes m, without a receipt handle or a stored body. q.mu must be held.
+func (q *core) state(m *message) MessageState {
+	s := MessageState{State: m.state, ReceivedTooOften: q.isDeadLetter(m), Failure: m.failure(), Retrying: m.retrying, Interrupted: m.interrupted}
+	q.describe(m, &s.Message)
+	if q.fifo {
+		s.SequenceNumber = sequenceNumber(m.stored.number)
+	}
+	if m.state != Visible {
+		s.InvisibleUntil = q.showTime(q.epoch + m.due.at)
+		s.DueAt = s.InvisibleUntil
+	}
+	return s
+}
+
+// scan yields the result of look for each message that is in q at the start, and is still there at
+// its turn. It locks the queue to look at up to partSize messages, and unlocks it to yield.
+func scan[T any](q *core, partSize int, look func(*message) T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		q.lockUpToDate()
+		end := moment{q.now, q.lastNumber}
+		size := min(partSize, maxSteps, q.all.len())
+		part := make([]T, 0, size)
+		for next := beginning; ; q.lockUpToDate() {
+			more, seen := false, 0
+			for m := range q.all.from(next) {
+				if seen == size {
+					next, more = m.stored, m.stored.number <= end.number || m.stored.before(end)
+					break
+				}
+				seen++
+				if m.stored.number <= end.number { // a new dead letter can be anywhere in q.all
+					part = append(part, look(m))
+				}
+			}
+			q.unlock()
+			for _, v := range part {
+				if !yield(v) {
+					return
+				}
+			}
+			if !more {
+				return
+			}
+			part = part[:0]
+		}
+	}
+}
+
+// Browse returns the messages of q without receiving them, in the order of [Queue.Peek]. It needs
+// constant memory, and reads no bodies. It also works when the queue is closed.
+//
+// The queue is not locked while your loop runs, so the loop can call it. Browse skips messages that
+// arrive after the loop has started. It reads a little ahead, so a message can have changed or left
+// before the loop gets it.
+func Browse(q AnyQueue) iter.Seq[Summary] {
+	c := coreOrClosed(q)
+	return scan(c, 64, c.summary)
+}
+
+// A Summary is a message as [Browse] has found it. Its fields are those of a [MessageState] that
+// are cheap to get. Its methods return the rest, even after the loop.
+type Summary struct {
+	ID               string
+	GroupID          string
+	DeduplicationID  string
+	DeadLetterSource string
+	Size             int // in bytes, with the attributes
+
+	SentAt           time.Time
+	InvisibleUntil   time.Time
+	ReceiveCount     int
+	State            State
+	ReceivedTooOften bool
+	Retrying         bool
+	Interrupted      bool
+	Failure          Failure
+
+	queue      *core
+	body       bodyRef
+	attributes attributes
+}
+
+// summary is Browse for one message. q.mu must be held.
+func (q *core) summary(m *message) Summary {
+	s := Summary{
+		ID: m.id, GroupID: m.groupID(), DeduplicationID: m.dedupID, Size: m.usage().bytes,
+		SentAt: q.showTime(m.sentAt), ReceiveCount: int(m.receives), State: m.state,
+		ReceivedTooOften: q.isDeadLetter(m), Retrying: m.retrying, Interrupted: m.interrupted,
+		Failure: m.failure(), queue: q, body: m.bodyRef(),
+	}
+	if m.state != Visible {
+		s.InvisibleUntil = q.showTime(q.epoch + m.due.at)
+	}
+	if x := m.extra; x != nil {
+		s.DeadLetterSource, s.attributes = x.sourceName, x.attributes
+	}
+	return s
+}
+
+// Attribute returns the attribute with the given name, or false if the message has none.
+func (s Summary) Attribute(name string) (Attribute, bool) {
+	for _, a := range s.attributes {
+		if a.name == name {
+			return a.unpack(), true
+		}
+	}
+	return Attribute{}, false
+}
+
+// Attributes returns the attributes with their names, in no particular order.
+func (s Summary) Attributes() iter.Seq2[string, Attribute] {
+	attrs := s.attributes
+	return func(yield func(string, Attribute) bool) {
+		for _, a := range attrs {
+			if !yield(a.name, a.unpack()) {
+				return
+			}
+		}
+	}
+}
+
+// Body returns the body. It can only fail if a store keeps the body. The error is then
+// [ErrMessageGone], or that of the store.
+func (s Summary) Body() (string, error) { return s.queue.load(s.body) }
+
+// ReceiptHandle returns the receipt handle that [Queue.Peek] gives the message.
+func (s Summary) ReceiptHandle() string {
+	if s.queue == nil {
+		return ""
+	}
+	return s.queue.peekHandle(s.body.message)
+}
+
+// Load returns the whole message as [Queue.Peek] would return it now. If the message has left the
+// queue, Load returns [ErrMessageGone].
+func (s Summary) Load() (MessageState, error) {
+	q := s.queue
+	if q == nil {
+		return MessageState{}, &Error{Code: ErrMessageGone}
+	}
+	q.lock()
+	m, _, err := q.find(s.ReceiptHandle())
+	if err != nil {
+		q.unlock()
+		return MessageState{}, err
+	}
+	p := q.peek(m)
+	q.unlock()
+	p.Body, err = q.load(p.body)
+	return p.MessageState, err
+}
