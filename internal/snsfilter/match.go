@@ -1,0 +1,149 @@
+package snsfilter
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/memsqs/memsqs"
+)
+
+// An Input is the part of a message that policies look at.
+type Input struct {
+	fields  map[string]any
+	problem string // why no policy matches
+}
+
+// Body returns the input for policies on the body.
+func Body(body string) Input {
+	var in Input
+	if json.Unmarshal([]byte(body), &in.fields) != nil || in.fields == nil {
+		in.problem = "the body is not a JSON object"
+	}
+	return in
+}
+
+// Attributes returns the input for policies on attributes.
+func Attributes(attributes map[string]memsqs.Attribute) Input {
+	if len(attributes) == 0 { // on AWS, not even {"exists": false} matches
+		return Input{problem: "the message has no attributes"}
+	}
+	fields := make(map[string]any)
+	for name, a := range attributes {
+		switch base, _, _ := strings.Cut(a.DataType, "."); {
+		case a.DataType == "String.Array":
+			var values []any
+			if json.Unmarshal([]byte(a.StringValue), &values) != nil {
+				return Input{problem: fmt.Sprintf("the String.Array %s is not a JSON array", name)}
+			}
+			fields[name] = values
+		case base == "Number":
+			fields[name], _ = strconv.ParseFloat(a.StringValue, 64)
+		case base == "String":
+			fields[name] = a.StringValue
+		}
+	}
+	return Input{fields: fields}
+}
+
+// Match reports whether the policy selects a message.
+func (p *Policy) Match(in Input) bool {
+	return in.problem == "" && slices.ContainsFunc(p.rules.alternatives, func(all []condition) bool {
+		return check(all, 0, in.fields).condition == nil
+	})
+}
+
+// Explain says why the policy does not match. It names a condition of each alternative.
+func (p *Policy) Explain(in Input) string {
+	var reasons []string
+	if in.problem != "" {
+		reasons = append(reasons, in.problem)
+	}
+	for _, all := range p.rules.alternatives {
+		if m := check(all, 0, in.fields); m.condition != nil {
+			reason := fmt.Sprintf("%.200s is %s, and must match %s", m.key, show(m.value), show(m.source))
+			if !slices.Contains(reasons, reason) {
+				reasons = append(reasons, reason)
+			}
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// A mismatch is a condition with a value that does not meet it. The zero mismatch is a match.
+type mismatch struct {
+	*condition
+	value any
+}
+
+// check checks a value of a message against conditions. The first n bytes of their keys have led
+// to the value; n includes the next dot.
+func check(conditions []condition, n int, value any) mismatch {
+	if elements, _ := value.([]any); len(elements) > 0 { // one element must meet all conditions
+		var m mismatch
+		for _, element := range elements {
+			if m = check(conditions, n, element); m.condition == nil {
+				return m
+			}
+		}
+		if n > len(m.key) {
+			m.value = value
+		}
+		return m
+	}
+	object, isObject := value.(map[string]any)
+	_, isArray := value.([]any)
+	var names []string
+	byName := make(map[string][]condition)
+	for i, c := range conditions {
+		if name, ok := c.fieldIn(object, n); ok {
+			if byName[name] == nil {
+				names = append(names, name)
+			}
+			byName[name] = append(byName[name], c)
+			continue
+		}
+		leaf := value
+		if n <= len(c.key) || isObject || isArray {
+			leaf = missing{}
+		}
+		if !matchesOne(c.patterns, leaf) {
+			return mismatch{&conditions[i], leaf}
+		}
+	}
+	for _, name := range names {
+		if m := check(byName[name], n+len(name)+1, object[name]); m.condition != nil {
+			return m
+		}
+	}
+	return mismatch{}
+}
+
+// fieldIn returns the longest name in an object with which the key continues after n bytes. Names
+// can contain dots: for SNS, {"a.b": 1} is the same as {"a": {"b": 1}}.
+func (c *condition) fieldIn(object map[string]any, n int) (longest string, found bool) {
+	if n > len(c.key) {
+		return "", false
+	}
+	for name := range object {
+		rest, ok := strings.CutPrefix(c.key[n:], name)
+		if ok && (rest == "" || rest[0] == '.') && len(name) >= len(longest) {
+			longest, found = name, true
+		}
+	}
+	return longest, found
+}
+
+// show returns the start of a value as JSON.
+func show(value any) string {
+	if !exists(value) {
+		return "missing"
+	}
+	var b strings.Builder
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false)
+	encoder.Encode(value)
+	return fmt.Sprintf("%.200s", strings.TrimSpace(b.String()))
+}

@@ -1,0 +1,182 @@
+// Package snsfilter has the filter policies of Amazon SNS. docs/sns.md lists the rules.
+//
+// Values of type any are decoded JSON.
+package snsfilter
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The limits of AWS. Stores contain policies that Parse has accepted, so it must not get stricter.
+const (
+	maxSize           = 256 << 10
+	maxKeys           = 5
+	maxCombinations   = 150
+	maxWildcards      = 3 // in a pattern
+	maxWildcardPoints = 100
+	maxNumber         = 1e9
+)
+
+// A Policy selects messages. It is safe for concurrent use.
+type Policy struct {
+	Nested bool // only a policy for the body can be
+	rules  rules
+}
+
+// rules are a policy with each $or multiplied out. A message must meet all conditions of one
+// alternative.
+type rules struct {
+	alternatives [][]condition
+	combinations int // as AWS counts them
+}
+
+// A condition is a key of a policy with its list of patterns, of which one must match.
+type condition struct {
+	key      string // nested keys are joined with dots
+	patterns []pattern
+	source   []any // of the patterns
+}
+
+// A syntaxError has the text of AWS where that is known.
+type syntaxError string
+
+func (e syntaxError) Error() string { return string(e) }
+
+func errorf(format string, args ...any) error { return syntaxError(fmt.Sprintf(format, args...)) }
+
+const errTooComplex = syntaxError("Filter policy is too complex")
+
+// Parse parses a policy. It returns nil for an empty text or object, which mean no filter.
+func Parse(text string) (*Policy, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if len(text) > maxSize {
+		return nil, errorf("Filter policy has %d bytes; it can have at most %d", len(text), maxSize)
+	}
+	var value any
+	if err := json.Unmarshal([]byte(text), &value); err != nil {
+		return nil, errorf("failed to parse JSON. %.200s", err)
+	}
+	object, ok := value.(map[string]any)
+	if !ok {
+		return nil, errorf("Filter is not an object")
+	}
+	if len(object) == 0 {
+		return nil, nil
+	}
+	var p parser
+	r, err := p.object(nil, object)
+	if err != nil {
+		return nil, err
+	}
+	return &Policy{p.nested, r}, nil
+}
+
+// A parser counts what the limits of a whole policy apply to.
+type parser struct {
+	nested         bool
+	keys           []string
+	wildcardPoints int
+}
+
+// object parses an object, all of whose keys must match.
+func (p *parser) object(path []string, object map[string]any) (rules, error) {
+	if len(object) == 0 {
+		return rules{}, errorf("Empty objects are not allowed")
+	}
+	all := rules{[][]condition{nil}, 1}
+	for _, key := range slices.Sorted(maps.Keys(object)) {
+		r, err := p.field(path, key, object[key])
+		if err != nil {
+			return rules{}, err
+		}
+		if all.combinations *= r.combinations; all.combinations > maxCombinations {
+			return rules{}, errTooComplex
+		}
+		var product [][]condition
+		for _, a := range all.alternatives {
+			for _, b := range r.alternatives {
+				product = append(product, slices.Concat(a, b))
+			}
+		}
+		all.alternatives = product
+	}
+	return all, nil
+}
+
+func (p *parser) field(path []string, key string, value any) (rules, error) {
+	if len(path) >= maxCombinations {
+		return rules{}, errTooComplex
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		p.nested = true
+		return p.object(append(path, key), value)
+	case []any:
+		if key == "$or" {
+			return p.or(path, value)
+		}
+		return p.condition(append(path, key), value)
+	}
+	return rules{}, errorf("%.100q must be an object or an array", key)
+}
+
+func (p *parser) or(path []string, branches []any) (all rules, err error) {
+	for _, branch := range branches {
+		object, ok := branch.(map[string]any)
+		if !ok {
+			return rules{}, errorf("Only objects are allowed in $or")
+		}
+		r, err := p.object(path, object)
+		if err != nil {
+			return rules{}, err
+		}
+		if all.combinations += r.combinations; all.combinations > maxCombinations {
+			return rules{}, errTooComplex
+		}
+		all.alternatives = append(all.alternatives, r.alternatives...)
+	}
+	if len(branches) < 2 {
+		return rules{}, errorf("There must be at least 2 objects in $or")
+	}
+	return all, nil
+}
+
+func (p *parser) condition(path []string, values []any) (rules, error) {
+	key := strings.Join(path, ".")
+	if i := slices.Index(p.keys, key); i >= 0 {
+		key = p.keys[i] // a long key takes memory only once
+	} else {
+		p.keys = append(p.keys, key)
+	}
+	combinations := len(values) * len(path)
+	switch {
+	case len(values) == 0:
+		return rules{}, errorf("Empty arrays are not allowed")
+	case len(p.keys) > maxKeys:
+		return rules{}, errorf("Filter policy can not have more than %d keys", maxKeys)
+	case combinations > maxCombinations:
+		return rules{}, errTooComplex
+	}
+	c := condition{key: key, source: values}
+	var list patternParser
+	for _, value := range values {
+		pattern, err := list.parse(value)
+		if err != nil {
+			return rules{}, err
+		}
+		c.patterns = append(c.patterns, pattern)
+	}
+	if list.wildcardPoints > 0 {
+		p.wildcardPoints += (list.wildcardPoints + list.negations) * len(values)
+	}
+	if p.wildcardPoints > maxWildcardPoints {
+		return rules{}, errorf("%v: its wildcards have more than %d points", errTooComplex, maxWildcardPoints)
+	}
+	return rules{[][]condition{{c}}, combinations}, nil
+}

@@ -1,0 +1,198 @@
+package snshttp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/snsenvelope"
+	"github.com/memsqs/memsqs/internal/snsfilter"
+)
+
+// A delivery has the messages that one subscription still has to get, in order.
+type delivery struct {
+	*subscription
+	messages []memsqs.SendInput
+}
+
+// fanOut puts publications into the queues of a topic.
+func (c *call) fanOut(t *topic, all []*publication) error {
+	if t.fifo != nil {
+		return c.fanOutInOrder(t, all)
+	}
+	deliveries, err := c.route(t, all)
+	if err != nil {
+		return err
+	}
+	_, err = c.deliverAll(deliveries)
+	return err
+}
+
+// route returns the messages for each subscription, if the server has room for all of them.
+func (c *call) route(t *topic, all []*publication) ([]delivery, error) {
+	const overhead = 500 // of a message in a queue
+	deliveries, size := make([]delivery, len(t.subscriptions)), overhead
+	for _, p := range all {
+		n := snsenvelope.Notification{
+			MessageID: p.MessageId, SequenceNumber: p.SequenceNumber, TopicARN: c.arn(t.name),
+			Subject: p.subject, Message: p.Body, Time: c.host.Now(), Attributes: p.Attributes,
+			Endpoint: c.Endpoint, SignatureVersion: t.Settings["SignatureVersion"],
+		}
+		envelopeSize := sync.OnceValue(func() int { return len(n.Body()) })
+		selected := c.filter(t, p)
+		for _, i := range selected {
+			if t.subscriptions[i].raw() {
+				size += overhead + p.Size()
+			} else {
+				size += overhead + envelopeSize()
+			}
+		}
+		if err := c.host.CheckMemory(size); err != nil {
+			return nil, err
+		}
+		for _, i := range selected {
+			s, in := t.subscriptions[i], p.SendInput
+			if !s.raw() {
+				n.SubscriptionID = s.id
+				in.Body, in.Attributes = n.Body(), nil
+			}
+			if t.fifo != nil && !isFIFO(s.queue) {
+				in.GroupID, in.DeduplicationID = "", ""
+			}
+			deliveries[i] = delivery{s, append(deliveries[i].messages, in)}
+		}
+	}
+	return unfinished(deliveries), nil
+}
+
+func unfinished(all []delivery) []delivery {
+	return slices.DeleteFunc(all, func(d delivery) bool { return len(d.messages) == 0 })
+}
+
+// filter returns the indexes of the subscriptions that get a publication.
+func (c *call) filter(t *topic, p *publication) (selected []int) {
+	if p.Size() > 8<<10 { // decoded JSON can be 50 times as large
+		c.decoding.Lock()
+		defer c.decoding.Unlock()
+	}
+	body := sync.OnceValue(func() snsfilter.Input { return snsfilter.Body(p.Body) })
+	attributes := sync.OnceValue(func() snsfilter.Input { return snsfilter.Attributes(p.Attributes) })
+	for i, s := range t.subscriptions {
+		input := attributes
+		if s.filtersBody() {
+			input = body
+		}
+		if s.filter == nil || s.filter.Match(input()) {
+			selected = append(selected, i)
+		} else if log := c.host.Logger; log.Enabled(c.ctx, slog.LevelDebug) {
+			log.DebugContext(c.ctx, "a filter dropped a message", "topic", t.name, "queue", s.queue, "id", p.MessageId,
+				"scope", s.Settings.get("FilterPolicyScope"), "reason", s.filter.Explain(input()))
+		}
+	}
+	return selected
+}
+
+// deliverAll returns the deliveries that are left after an error. It delivers concurrently, so that
+// queues in a store share their writes.
+func (c *call) deliverAll(all []delivery) (left []delivery, err error) {
+	for some := range slices.Chunk(all, 100) {
+		errs := make([]error, len(some))
+		var wg sync.WaitGroup
+		for i := 1; i < len(some); i++ {
+			wg.Go(func() { errs[i] = c.deliver(&some[i]) })
+		}
+		errs[0] = c.deliver(&some[0])
+		wg.Wait()
+		err = cmp.Or(err, cmp.Or(errs...))
+	}
+	return unfinished(all), err
+}
+
+// deliver removes each message from a delivery when a queue has it, or has refused it for good.
+// After an error, a later attempt can succeed.
+func (c *call) deliver(d *delivery) error {
+	for len(d.messages) > 0 {
+		for _, err := range c.send(d.queue, d.messages) {
+			if isFinal(err) {
+				err = c.deadLetter(d, err)
+			}
+			if errors.Is(err, memsqs.ErrQueueFull) {
+				return throttling.errorf("A queue of the topic is full: %v", err)
+			}
+			if err != nil {
+				return fmt.Errorf("delivering to queue %s: %w", d.queue, err)
+			}
+			d.messages = d.messages[1:]
+		}
+	}
+	return nil
+}
+
+// deadLetter sends the first message of a delivery to the dead-letter queue, or drops it.
+func (c *call) deadLetter(d *delivery, reason error) error {
+	// The queues of a closed store look deleted. No topic has this key, so Save only tests the store.
+	if err := c.host.Save("", ""); err != nil {
+		return err
+	}
+	log := c.host.Logger.With("topic", d.topic, "queue", d.queue, "reason", reason)
+	if d.deadLetterQueue != "" {
+		log = log.With("dead_letter_queue", d.deadLetterQueue)
+		err := c.send(d.deadLetterQueue, d.messages[:1])[0]
+		if err == nil {
+			log.InfoContext(c.ctx, "a message went to the dead-letter queue of a subscription")
+		}
+		if !isFinal(err) {
+			return err
+		}
+		log = log.With("dead_letter_reason", err)
+	}
+	log.WarnContext(c.ctx, "a message could not be delivered, and is dropped")
+	return nil
+}
+
+// isFinal reports whether a queue would refuse a message again. SNS calls that a client-side error.
+func isFinal(err error) bool {
+	if refused, ok := errors.AsType[*memsqs.Error](err); ok {
+		return refused.Code != memsqs.ErrQueueFull
+	}
+	code := codeOnDemand(err)
+	return strings.Contains(code, "AccessDenied") || code == "QueueDoesNotExist"
+}
+
+// send sends the first message or all of them, and returns an error or nil for each of these.
+func (c *call) send(queue string, messages []memsqs.SendInput) []error {
+	q := c.host.Queue(queue)
+	if q == nil {
+		return []error{&memsqs.Error{Code: memsqs.ErrClosed, Queue: queue, Detail: "the queue does not exist"}}
+	}
+	ctx, limit := c.ctx, q.Config().Limit
+	if limit != nil && limit.MaxBytes > 0 && messages[0].Size() > limit.MaxBytes {
+		return []error{&memsqs.Error{Code: memsqs.ErrInvalidParameterValue, Queue: queue, Detail: "the message is larger than the queue's Limit"}}
+	}
+	_, standard := q.(*memsqs.Queue)
+	_, fifo := q.(*memsqs.FIFOQueue)
+	if (standard || fifo) && limit == nil {
+		// This queue neither waits nor fails on demand. So it gets the messages even when the
+		// client has left, and no message of a batch can overtake one that must be sent again.
+		ctx = context.WithoutCancel(ctx)
+		_, err := q.SendBatch(ctx, messages)
+		errs := make([]error, len(messages))
+		if refused, ok := errors.AsType[*memsqs.BatchError](err); ok {
+			for i, err := range refused.Failed {
+				errs[i] = err
+			}
+			return errs
+		}
+		if err == nil {
+			return errs
+		}
+	}
+	_, err := q.Send(ctx, messages[0])
+	return []error{err}
+}

@@ -1,0 +1,68 @@
+package snshttp
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/memsqs/memsqs/internal/query"
+)
+
+// An errorCode is one of the errors of SNS. The texts are those of AWS where they are known.
+type errorCode struct {
+	code   string
+	status int
+}
+
+var (
+	batchEntryIDsNotDistinct  = errorCode{"BatchEntryIdsNotDistinct", http.StatusBadRequest}
+	batchRequestTooLong       = errorCode{"BatchRequestTooLong", http.StatusBadRequest}
+	emptyBatchRequest         = errorCode{"EmptyBatchRequest", http.StatusBadRequest}
+	filterPolicyLimitExceeded = errorCode{"FilterPolicyLimitExceeded", http.StatusForbidden}
+	invalidBatchEntryID       = errorCode{"InvalidBatchEntryId", http.StatusBadRequest}
+	invalidParameter          = errorCode{"InvalidParameter", http.StatusBadRequest}
+	notFound                  = errorCode{"NotFound", http.StatusNotFound}
+	parameterValueInvalid     = errorCode{"ParameterValueInvalid", http.StatusBadRequest}
+	resourceNotFound          = errorCode{"ResourceNotFound", http.StatusNotFound}
+	subscriptionLimitExceeded = errorCode{"SubscriptionLimitExceeded", http.StatusForbidden}
+	tagLimitExceeded          = errorCode{"TagLimitExceeded", http.StatusBadRequest}
+	throttling                = errorCode{"Throttling", http.StatusBadRequest} // SDKs try again
+	tooManyEntries            = errorCode{"TooManyEntriesInBatchRequest", http.StatusBadRequest}
+	topicLimitExceeded        = errorCode{"TopicLimitExceeded", http.StatusForbidden}
+	validationError           = errorCode{"ValidationError", http.StatusBadRequest}
+)
+
+var (
+	errNoTopic        = notFound.errorf("Topic does not exist")
+	errNoSubscription = notFound.errorf("Subscription does not exist")
+)
+
+func (c errorCode) errorf(format string, args ...any) error {
+	return &query.Error{Status: c.status, Code: c.code, Message: fmt.Sprintf(format, args...)}
+}
+
+func invalid(format string, args ...any) error {
+	return invalidParameter.errorf("Invalid parameter: "+format, args...)
+}
+
+// invalidAttribute refuses an attribute of a topic or a subscription.
+func (c *call) invalidAttribute(format string, args ...any) error {
+	if c.creates() {
+		return invalid("Attributes Reason: "+format, args...)
+	}
+	return invalid(format, args...)
+}
+
+func (c *call) unknownAttribute(name string) error {
+	if c.creates() {
+		return c.invalidAttribute("Unknown attribute %.100s", name)
+	}
+	return invalid("AttributeName")
+}
+
+// creates reports whether the call has many attributes, not an AttributeName.
+func (c *call) creates() bool { return c.Operation == "CreateTopic" || c.Operation == "Subscribe" }
+
+// notServed refuses a parameter that asks for another part of SNS.
+func notServed(parameter, feature string) error {
+	return invalid("%s Reason: memsqs does not serve %s. It serves topics that deliver to SQS queues, with the protocol sqs.", parameter, feature)
+}

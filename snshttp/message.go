@@ -1,0 +1,157 @@
+package snshttp
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// maxSize is the size limit of a message, and of a batch.
+const maxSize = 256 << 10
+
+// A message is a message as clients publish it.
+type message struct {
+	Message                string
+	Subject                *string
+	MessageStructure       string
+	MessageAttributes      map[string]memsqs.Attribute
+	MessageGroupId         *string
+	MessageDeduplicationId *string
+}
+
+// A publication is a message that has passed the checks.
+type publication struct {
+	memsqs.SendInput // for raw delivery
+	subject          string
+	receipt
+}
+
+// A receipt is the answer to a publisher.
+type receipt struct{ MessageId, SequenceNumber string }
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func (m *message) size() int {
+	in := memsqs.SendInput{Body: m.Message, Attributes: m.MessageAttributes}
+	return in.Size()
+}
+
+// newPublication checks all of a message except its size and its attributes.
+func (c *call) newPublication(t *topic, m *message) (*publication, error) {
+	body, err := m.body()
+	if err != nil {
+		return nil, err
+	}
+	const idRule = "can only include alphanumeric and punctuation characters. 1 to 128 in length."
+	group, id := m.MessageGroupId, m.MessageDeduplicationId
+	if id == nil && t.Settings["ContentBasedDeduplication"] == "true" {
+		id = new(fmt.Sprintf("%x", sha256.Sum256([]byte(m.Message))))
+	}
+	switch {
+	case m.Subject != nil && !isSubject(*m.Subject):
+		return nil, invalid("Subject")
+	case t.fifo != nil && group == nil:
+		return nil, invalid("The MessageGroupId parameter is required for FIFO topics")
+	case t.fifo != nil && id == nil:
+		return nil, invalid("The topic should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly")
+	case t.fifo == nil && id != nil:
+		return nil, invalid("MessageDeduplicationId Reason: The request includes MessageDeduplicationId parameter that is not valid for this topic type")
+	case group != nil && !text.IsID(*group):
+		return nil, invalid("MessageGroupId Reason: MessageGroupId " + idRule)
+	case id != nil && !text.IsID(*id):
+		return nil, invalid("MessageDeduplicationId Reason: MessageDeduplicationId " + idRule)
+	}
+	in := memsqs.SendInput{
+		Body: body, Attributes: m.MessageAttributes, TraceHeader: c.TraceHeader,
+		GroupID: orEmpty(group), DeduplicationID: orEmpty(id),
+	}
+	return &publication{in, orEmpty(m.Subject), receipt{MessageId: text.NewUUID()}}, nil
+}
+
+// isSubject reports whether s is one line of 1 to 100 characters, which AWS counts in UTF-16.
+func isSubject(s string) bool {
+	n := 0
+	for _, r := range s {
+		n += utf16.RuneLen(r)
+	}
+	return 1 <= n && n <= 100 && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
+}
+
+// body returns the text for queues.
+func (m *message) body() (string, error) {
+	switch {
+	case m.Message == "":
+		return "", invalid("Empty message")
+	case !utf8.ValidString(m.Message):
+		return "", invalid("Message Reason: The message must be valid UTF-8")
+	case m.MessageStructure != "json":
+		return m.Message, nil
+	}
+	var byProtocol map[string]json.RawMessage
+	if json.Unmarshal([]byte(m.Message), &byProtocol) != nil {
+		return "", invalid("Message Structure - JSON message body failed to parse")
+	}
+	maps.DeleteFunc(byProtocol, func(_ string, value json.RawMessage) bool { return value[0] == '{' || value[0] == '[' })
+	value := byProtocol["default"]
+	if value == nil {
+		return "", invalid("Message Structure - No default entry in JSON message body")
+	}
+	if own := byProtocol["sqs"]; own != nil {
+		value = own
+	}
+	body := string(value)
+	json.Unmarshal(value, &body) // only changes a string; numbers and keywords stay as they are written
+	return body, nil
+}
+
+// checkAttributes refuses bad attributes. In a batch, prefix names the entry.
+func (m *message) checkAttributes(prefix string) error {
+	refuse := parameterValueInvalid.errorf
+	for _, name := range slices.Sorted(maps.Keys(m.MessageAttributes)) {
+		a := m.MessageAttributes[name]
+		base, label, labelled := strings.Cut(a.DataType, ".")
+		switch bad := strings.TrimLeft(name, wordCharacters+"."); {
+		case name == "":
+			return refuse("The message attribute name must not be empty.")
+		case len(name) > 256:
+			return refuse("Length of message attribute name must be less than 256 bytes.")
+		case bad != "":
+			return refuse("Invalid non-alphanumeric character '#x%X' was found in the message attribute name. Can only include alphanumeric characters, hyphens, underscores, or dots.", []rune(bad)[0])
+		case strings.HasPrefix(name, "."):
+			return refuse("Invalid message attribute name starting with character '.' was found.")
+		case strings.HasSuffix(name, "."):
+			return refuse("Invalid message attribute name ending with character '.' was found.")
+		case strings.Contains(name, ".."):
+			return refuse("Message attribute name can not have successive '.' character.")
+		case a.DataType == "":
+			return validationError.errorf("1 validation error detected: Value null at '%smessageAttributes.%s.member.dataType' failed to satisfy constraint: Member must not be null", prefix, name)
+		case base != "String" && base != "Number" && base != "Binary", labelled && label == "", len(a.DataType) > 256:
+			return refuse("The message attribute '%s' has an invalid message attribute type, the set of supported type prefixes is Binary, Number, and String.", name)
+		case a.StringValue == "" && len(a.BinaryValue) == 0:
+			return refuse("The message attribute '%s' must contain non-empty message attribute value for message attribute type '%s'.", name, a.DataType)
+		case base == "Binary" && a.StringValue != "":
+			return refuse("The message attribute '%s' with type '%s' must use field 'Binary'.", name, a.DataType)
+		case base != "Binary" && len(a.BinaryValue) > 0:
+			return refuse("The message attribute '%s' with type '%s' must use field 'String'.", name, a.DataType)
+		case base == "Number" && !text.IsNumber(a.StringValue):
+			return refuse("Could not cast message attribute '%s' value to number.", name)
+		case text.IndexDisallowed(label+" "+a.StringValue) >= 0, strings.ContainsFunc(a.StringValue, func(r rune) bool { return r > 0xFFFF }):
+			return invalid("The message attribute '%s' can only contain #x9, #xA, #xD, #x20 to #xD7FF and #xE000 to #xFFFD.", name)
+		}
+	}
+	return nil
+}

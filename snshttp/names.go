@@ -1,0 +1,63 @@
+package snshttp
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+)
+
+// isWord reports whether s consists of ASCII letters, digits, hyphens and underscores.
+func isWord(s string) bool { return s != "" && strings.Trim(s, wordCharacters) == "" }
+
+const wordCharacters = "-_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+
+// isName reports whether a topic or a queue can have a name.
+func isName(name string, maxLength int) bool {
+	return len(name) <= maxLength && isWord(strings.TrimSuffix(name, ".fifo"))
+}
+
+func isFIFO(name string) bool { return strings.HasSuffix(name, ".fifo") }
+
+// arn returns the ARN of a topic or a subscription, in the region of the client.
+func (c *call) arn(resource string) string {
+	return "arn:aws:sns:" + c.Region + ":" + c.host.Account + ":" + resource
+}
+
+// parseARN parses the ARN of a topic or a subscription. The account makes no difference.
+func parseARN(parameter, arn string) (region, resource string, err error) {
+	part := strings.SplitN(arn, ":", 6)
+	if len(part) < 6 {
+		return "", "", invalid("%s Reason: An ARN must have at least 6 elements, not %d", parameter, len(part))
+	}
+	if part[0] != "arn" || part[2] != "sns" {
+		return "", "", invalid("%s Reason: %.200s is not an ARN of SNS", parameter, arn)
+	}
+	return part[3], part[5], nil
+}
+
+// queueInARN returns the name of the queue with an ARN, or "" if the ARN is not one of a queue.
+func queueInARN(arn string) string {
+	part := strings.SplitN(arn, ":", 6)
+	if len(arn) > 256 || len(part) < 6 || part[0] != "arn" || part[2] != "sqs" || !isName(part[5], 80) {
+		return ""
+	}
+	return part[5]
+}
+
+// page returns up to 100 of the sorted names. The token for the next page is the last name of this
+// one, so names can be added and removed in between.
+func page(names []string, token string) (part []string, next string, err error) {
+	const size = 100
+	last, err := base64.URLEncoding.DecodeString(token)
+	if err != nil {
+		return nil, "", invalid("NextToken")
+	}
+	start, found := slices.BinarySearch(names, string(last))
+	if found {
+		start++
+	}
+	if part = names[start:]; len(part) > size {
+		return part[:size], base64.URLEncoding.EncodeToString([]byte(part[size-1])), nil
+	}
+	return part, "", nil
+}

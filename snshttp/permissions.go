@@ -1,0 +1,108 @@
+package snshttp
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file has the policies that the server keeps for set-up scripts, but does not enforce.
+
+// policy returns the access policy of a topic.
+func (c *call) policy(t *topic) string {
+	if policy := t.Settings["Policy"]; policy != "" {
+		return policy
+	}
+	return fmt.Sprintf(`{"Version":"2008-10-17","Id":"__default_policy_ID","Statement":[{"Sid":"__default_statement_ID",`+
+		`"Effect":"Allow","Principal":{"AWS":"*"},"Action":["SNS:GetTopicAttributes","SNS:SetTopicAttributes",`+
+		`"SNS:AddPermission","SNS:RemovePermission","SNS:DeleteTopic","SNS:Subscribe","SNS:ListSubscriptionsByTopic",`+
+		`"SNS:Publish"],"Resource":%s,"Condition":{"StringEquals":{"AWS:SourceOwner":%s}}}]}`, toJSON(c.arn(t.name)), toJSON(c.host.Account))
+}
+
+// actions are the actions that the policy of a topic can allow.
+var actions = strings.Fields(`AddPermission DeleteTopic GetDataProtectionPolicy GetTopicAttributes
+	ListSubscriptionsByTopic ListTagsForResource Publish PutDataProtectionPolicy Receive RemovePermission
+	SetTopicAttributes Subscribe TagResource UntagResource`)
+
+type permissionInput struct {
+	TopicArn, Label          string
+	AWSAccountId, ActionName []string
+}
+
+func (c *call) addPermission(in *permissionInput) (any, error) {
+	if in.Label == "" || len(in.AWSAccountId) == 0 || len(in.ActionName) == 0 {
+		return nil, invalid("Label, AWSAccountId and ActionName are required")
+	}
+	for _, action := range in.ActionName {
+		if !slices.Contains(actions, action) {
+			return nil, invalid("Policy statement action out of service scope!")
+		}
+	}
+	list := func(format string, values []string) string { // a single value stands alone
+		for i, value := range values {
+			values[i] = fmt.Sprintf(format, value)
+		}
+		if len(values) == 1 {
+			return toJSON(values[0])
+		}
+		return toJSON(values)
+	}
+	return nil, c.setStatement(in, fmt.Appendf(nil, `{"Sid":%s,"Effect":"Allow","Principal":{"AWS":%s},"Action":%s,"Resource":%s}`,
+		toJSON(in.Label), list("arn:aws:iam::%s:root", in.AWSAccountId), list("SNS:%s", in.ActionName), toJSON(in.TopicArn)))
+}
+
+func (c *call) removePermission(in *permissionInput) (any, error) {
+	if in.Label == "" {
+		return nil, invalid("Label")
+	}
+	return nil, c.setStatement(in, nil)
+}
+
+// setStatement adds the statement with a label to a policy. A nil statement removes it.
+func (c *call) setStatement(in *permissionInput, statement json.RawMessage) error {
+	return c.changeTopic(in.TopicArn, func(t *topic) error {
+		var policy map[string]json.RawMessage
+		if err := json.Unmarshal([]byte(c.policy(t)), &policy); err != nil {
+			return err
+		}
+		all := []json.RawMessage{}
+		if s := policy["Statement"]; s != nil && json.Unmarshal(s, &all) != nil { // a single one
+			all = append(all, s)
+		}
+		hasLabel := func(s json.RawMessage) bool {
+			var id struct{ Sid string }
+			return json.Unmarshal(s, &id) == nil && id.Sid == in.Label
+		}
+		switch {
+		case statement == nil:
+			all = slices.DeleteFunc(all, hasLabel)
+		case slices.ContainsFunc(all, hasLabel):
+			return invalid("Statement already exists")
+		default:
+			all = append(all, statement)
+		}
+		policy["Statement"] = []byte(toJSON(all))
+		return c.configureTopic(t, settings{"Policy": toJSON(policy)})
+	})
+}
+
+type dataProtection struct{ ResourceArn, DataProtectionPolicy string }
+
+func (c *call) getDataProtectionPolicy(in *dataProtection) (any, error) {
+	t, err := c.findTopic(in.ResourceArn)
+	if err != nil {
+		return nil, err
+	}
+	return dataProtection{DataProtectionPolicy: t.DataProtectionPolicy}, nil
+}
+
+func (c *call) putDataProtectionPolicy(in *dataProtection) (any, error) {
+	return nil, c.changeTopic(in.ResourceArn, func(t *topic) error { return c.protect(t, in.DataProtectionPolicy) })
+}
+
+// protect sets the data protection policy in a copy of a topic.
+func (c *call) protect(t *topic, policy string) error {
+	t.DataProtectionPolicy = policy
+	return c.checkDocument("DataProtectionPolicy", policy)
+}

@@ -1,0 +1,159 @@
+package snshttp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/query"
+)
+
+type publishInput struct {
+	TopicArn, TargetArn, PhoneNumber string
+	message
+}
+
+func (c *call) publish(in *publishInput) (any, error) {
+	switch {
+	case in.PhoneNumber != "":
+		return nil, notServed("PhoneNumber", "SMS")
+	case strings.Contains(in.TargetArn, ":endpoint/"): // of a mobile app
+		return nil, invalid("TargetArn Reason: No endpoint found for the target arn specified")
+	case in.size() > maxSize:
+		return nil, invalid("Message too long")
+	}
+	t, err := c.copyTopic(cmp.Or(in.TopicArn, in.TargetArn))
+	if err = cmp.Or(err, in.checkAttributes("")); err != nil {
+		return nil, err
+	}
+	p, err := c.newPublication(t, &in.message)
+	if err != nil {
+		return nil, err
+	}
+	err = c.host.Plan.Do(c.ctx, "Publish", nil, func(error) error { return c.fanOut(t, []*publication{p}) })
+	return p.receipt, err
+}
+
+// copyTopic returns a copy of a topic, for use without c.mu.
+func (c *call) copyTopic(arn string) (*topic, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t, err := c.findTopic(arn)
+	if err != nil {
+		return nil, err
+	}
+	return new(*t), nil
+}
+
+type publishBatchInput struct {
+	TopicArn                   string
+	PublishBatchRequestEntries []entry
+}
+
+type entry struct {
+	Id string
+	message
+}
+
+type publishBatchOutput struct {
+	Successful []publishedEntry
+	Failed     []failedEntry
+}
+
+type publishedEntry struct {
+	Id string
+	receipt
+}
+
+type failedEntry struct {
+	Id, Code, Message string
+	SenderFault       bool
+}
+
+// publishBatch publishes up to 10 messages. In a standard topic, a message that breaks a rule fails
+// alone, except for the rules of checkBatch.
+func (c *call) publishBatch(in *publishBatchInput) (any, error) {
+	entries := in.PublishBatchRequestEntries
+	t, err := c.copyTopic(in.TopicArn)
+	if err = cmp.Or(err, checkBatch(entries)); err != nil {
+		return nil, err
+	}
+	all, errs := make([]*publication, len(entries)), make([]error, len(entries))
+	for i := range entries {
+		if all[i], errs[i] = c.newPublication(t, &entries[i].message); errs[i] != nil && t.fifo != nil {
+			return nil, errs[i]
+		}
+	}
+	err = c.host.Plan.Batch(c.ctx, "Publish", len(entries), nil, func(indexes []int) error {
+		var valid []*publication
+		for _, i := range indexes {
+			if errs[i] == nil {
+				valid = append(valid, all[i])
+			}
+		}
+		return c.fanOut(t, valid)
+	})
+	if onDemand, ok := errors.AsType[*memsqs.BatchError](err); ok {
+		for i, err := range onDemand.Failed {
+			errs[i] = err
+		}
+	} else if err != nil {
+		return nil, err
+	}
+	out := publishBatchOutput{[]publishedEntry{}, []failedEntry{}}
+	for i, e := range entries {
+		if errs[i] != nil {
+			out.Failed = append(out.Failed, failed(e.Id, errs[i]))
+		} else {
+			out.Successful = append(out.Successful, publishedEntry{e.Id, all[i].receipt})
+		}
+	}
+	return out, nil
+}
+
+// checkBatch refuses a whole batch.
+func checkBatch(entries []entry) error {
+	switch {
+	case len(entries) == 0:
+		return emptyBatchRequest.errorf("The batch request doesn't contain any entries.")
+	case len(entries) > 10:
+		return tooManyEntries.errorf("The batch request contains more entries than permissible.")
+	}
+	size := 0
+	for i, e := range entries {
+		switch size += e.size(); {
+		case len(e.Id) > 80:
+			return invalidBatchEntryID.errorf("The Id of a batch entry in the batch request is too long: %.200s", e.Id)
+		case !isWord(e.Id):
+			return invalidBatchEntryID.errorf("The Id of a batch entry in the batch request contains an impermissible character: %s", e.Id)
+		case slices.ContainsFunc(entries[:i], func(earlier entry) bool { return earlier.Id == e.Id }):
+			return batchEntryIDsNotDistinct.errorf("Two or more batch entries in the request have the same Id.")
+		case size > maxSize:
+			return batchRequestTooLong.errorf("The length of all the messages put together is more than the limit.")
+		}
+		if err := e.checkAttributes(fmt.Sprintf("publishBatchRequestEntries.%d.member.", i+1)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func failed(id string, err error) failedEntry {
+	if refused, ok := errors.AsType[*query.Error](err); ok {
+		return failedEntry{id, refused.Code, refused.Message, true}
+	}
+	code := cmp.Or(codeOnDemand(err), "InternalError")
+	return failedEntry{id, code, "The test makes this call fail.", !strings.HasPrefix(code, "Internal") && code != "ServiceUnavailable"}
+}
+
+// codeOnDemand returns the code of a failure that a test has asked for, or "".
+func codeOnDemand(err error) string {
+	var coded interface{ ErrorCode() string }
+	if errors.As(err, &coded) {
+		return coded.ErrorCode()
+	}
+	return ""
+}

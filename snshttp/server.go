@@ -1,0 +1,148 @@
+// Package snshttp serves the part of Amazon SNS that leads to SQS: topics whose subscribers are
+// queues. Use it to develop and test programs that use the SNS client of an AWS SDK.
+//
+// [Serve] adds topics to a server of package sqshttp. That server then answers the clients of both
+// services, on its address or in a [testing/synctest] bubble. Its options, its store, its failures
+// on demand and its Reset apply to topics too.
+//
+// When Publish returns, the message is in the queues. The server never makes a request of its own,
+// and the signature in an envelope is a placeholder that no verifier accepts.
+//
+// The file docs/sns.md in the repository has the rules, and the differences from Amazon SNS.
+package snshttp
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/memsqs/memsqs/internal/service"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// A Server has the topics of a [sqshttp.Server]. All methods are safe for concurrent use.
+type Server struct{ b backend }
+
+// Serve makes a server answer clients of SNS. Call it before clients use the server, and before or
+// after [sqshttp.Server.Restore].
+//
+// Serve returns an error if the server already serves topics, or if a stored topic is damaged.
+func Serve(queues *sqshttp.Server) (*Server, error) {
+	if queues == nil {
+		return nil, errors.New("snshttp: the server is nil")
+	}
+	s := new(Server)
+	if err := queues.Mount(&s.b); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Topics returns the names of all topics, sorted.
+func (s *Server) Topics() []string {
+	s.b.mu.Lock()
+	defer s.b.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.b.topics))
+}
+
+// TopicsOf returns the names of the topics to which a queue is subscribed, sorted.
+func (s *Server) TopicsOf(queue string) []string {
+	s.b.mu.Lock()
+	defer s.b.mu.Unlock()
+	return slices.Sorted(slices.Values(s.b.topicsOf[queue]))
+}
+
+// A backend is the [service.Service] of a Server, which does not export these methods.
+type backend struct {
+	host     service.Host
+	recent   recent
+	decoding sync.Mutex // held while filters look at a large message
+
+	mu            sync.Mutex // guards the fields below, and those of the topics
+	topics        map[string]*topic
+	topicsOf      map[string][]string // by queue
+	subscriptions int
+	filters       int // subscriptions with a filter policy
+}
+
+// A call is a request that the server is answering.
+type call struct {
+	*backend
+	*service.Call
+	ctx context.Context
+}
+
+// operations are the operations of SNS that the server has. Those without output return nil.
+var operations = map[string]func(*call) (any, error){
+	"Publish":      operation((*call).publish),
+	"PublishBatch": operation((*call).publishBatch),
+
+	// These hold backend.mu from start to end.
+	"AddPermission":             lockedOperation((*call).addPermission),
+	"ConfirmSubscription":       lockedOperation((*call).confirmSubscription),
+	"CreateTopic":               lockedOperation((*call).createTopic),
+	"DeleteTopic":               lockedOperation((*call).deleteTopic),
+	"GetDataProtectionPolicy":   lockedOperation((*call).getDataProtectionPolicy),
+	"GetSubscriptionAttributes": lockedOperation((*call).getSubscriptionAttributes),
+	"GetTopicAttributes":        lockedOperation((*call).getTopicAttributes),
+	"ListSubscriptions":         lockedOperation((*call).listSubscriptions),
+	"ListSubscriptionsByTopic":  lockedOperation((*call).listSubscriptionsByTopic),
+	"ListTagsForResource":       lockedOperation((*call).listTags),
+	"ListTopics":                lockedOperation((*call).listTopics),
+	"PutDataProtectionPolicy":   lockedOperation((*call).putDataProtectionPolicy),
+	"RemovePermission":          lockedOperation((*call).removePermission),
+	"SetSubscriptionAttributes": lockedOperation((*call).setSubscriptionAttributes),
+	"SetTopicAttributes":        lockedOperation((*call).setTopicAttributes),
+	"Subscribe":                 lockedOperation((*call).subscribe),
+	"TagResource":               lockedOperation((*call).tag),
+	"Unsubscribe":               lockedOperation((*call).unsubscribe),
+	"UntagResource":             lockedOperation((*call).untag),
+}
+
+func operation[In any](do func(*call, *In) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		in := new(In)
+		if err := c.Decode(in); err != nil {
+			return nil, err
+		}
+		return do(c, in)
+	}
+}
+
+func lockedOperation[In any](do func(*call, *In) (any, error)) func(*call) (any, error) {
+	return operation(func(c *call, in *In) (out any, err error) {
+		err = c.host.Plan.Do(c.ctx, c.Operation, nil, func(error) (err error) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			out, err = do(c, in)
+			return err
+		})
+		return out, err
+	})
+}
+
+func (b *backend) Start(host service.Host) {
+	b.host, b.topics, b.topicsOf = host, make(map[string]*topic), make(map[string][]string)
+}
+
+func (b *backend) Has(operation string) bool { return operations[operation] != nil }
+
+func (b *backend) Do(ctx context.Context, c *service.Call) (any, error) {
+	b.Expire()
+	return operations[c.Operation](&call{b, c, ctx})
+}
+
+func (b *backend) Expire() { b.recent.expire(b.host.Now()) }
+
+func (b *backend) Reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.recent.clear()
+	for _, t := range b.topics {
+		if err := b.removeTopic(t); err != nil {
+			b.host.Logger.Warn("the reset could not remove a topic", "topic", t.name, "error", err)
+		}
+	}
+}

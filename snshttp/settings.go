@@ -1,0 +1,97 @@
+package snshttp
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// settings are the attributes of a topic or a subscription that clients have set.
+type settings map[string]string
+
+var defaults = settings{
+	"ContentBasedDeduplication": "false",
+	"FifoThroughputScope":       "Topic",
+	"FilterPolicyScope":         "MessageAttributes",
+	"RawMessageDelivery":        "false",
+	"SignatureVersion":          "1",
+	"TracingConfig":             "PassThrough",
+}
+
+func (s settings) get(name string) string { return cmp.Or(s[name], defaults[name]) }
+
+// with returns a changed copy. For each change, check returns the value to keep, or "" for none.
+func (s settings) with(changes settings, check func(name, value string) (string, error)) (settings, error) {
+	all := make(settings)
+	maps.Copy(all, s)
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		value, err := check(name, changes[name])
+		if err != nil {
+			return nil, err
+		}
+		if i := text.IndexDisallowed(value); i >= 0 { // replies and stores could not keep it
+			return nil, invalid("%s: The character at byte %d is not allowed", name, i)
+		}
+		if all[name] = value; value == "" {
+			delete(all, name)
+		}
+	}
+	return all, nil
+}
+
+// equal reports whether two settings mean the same. The layout of JSON makes no difference.
+func (s settings) equal(other settings) bool {
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(s)), maps.Keys(other)) {
+		if s.get(name) == other.get(name) {
+			continue
+		}
+		var a, b map[string]any
+		if cmp.Or(json.Unmarshal([]byte(s[name]), &a), json.Unmarshal([]byte(other[name]), &b)) != nil || !reflect.DeepEqual(a, b) {
+			return false
+		}
+	}
+	return true
+}
+
+// oneOf returns the choice that a value spells, in any case.
+func (c *call) oneOf(name, value string, choices ...string) (string, error) {
+	for _, choice := range choices {
+		if strings.EqualFold(value, choice) {
+			return choice, nil
+		}
+	}
+	return "", c.invalidAttribute("%s: Invalid value [%.100s]. Must be %s.", name, value, strings.Join(choices, " or "))
+}
+
+func (c *call) checkLength(name, value string, limit int) error {
+	if n := utf8.RuneCountInString(value); n > limit {
+		return c.invalidAttribute("%s has %d characters; it can have at most %d", name, n, limit)
+	}
+	return nil
+}
+
+// checkDocument refuses a value that is neither empty nor a JSON object of up to 30 KiB.
+func (c *call) checkDocument(name, value string) error {
+	if err := c.checkLength(name, value, 30<<10); err != nil || value == "" {
+		return err
+	}
+	var object map[string]json.RawMessage
+	if json.Unmarshal([]byte(value), &object) != nil || object == nil {
+		return c.invalidAttribute("%s: failed to parse JSON. It must be an object.", name)
+	}
+	return nil
+}
+
+// checkNoArchive refuses a policy that switches an archive or a replay on.
+func checkNoArchive(name, value string) error {
+	if value != "" && value != "{}" {
+		return notServed(name, "archives")
+	}
+	return nil
+}

@@ -1,0 +1,267 @@
+package snshttp
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/memsqs/memsqs/internal/snsfilter"
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// A subscription is replaced when it changes. It names its queues, which need not exist.
+//
+// The exported fields are the format in the store.
+type subscription struct {
+	Endpoint string   // the ARN of the queue
+	Settings settings `json:",omitempty"`
+
+	topic, id       string
+	queue           string
+	deadLetterQueue string            // or ""
+	filter          *snsfilter.Policy // or nil
+}
+
+// name returns the end of the subscription's ARN.
+func (s *subscription) name() string { return s.topic + ":" + s.id }
+
+func (s *subscription) raw() bool { return s.Settings["RawMessageDelivery"] == "true" }
+
+func (s *subscription) filtersBody() bool { return s.Settings["FilterPolicyScope"] == "MessageBody" }
+
+// parse sets the fields that follow from the stored ones. The error is that of the filter policy.
+func (s *subscription) parse() (err error) {
+	var redrive struct{ DeadLetterTargetArn string }
+	json.Unmarshal([]byte(s.Settings["RedrivePolicy"]), &redrive) // after an error, there is no queue
+	s.queue, s.deadLetterQueue = queueInARN(s.Endpoint), queueInARN(redrive.DeadLetterTargetArn)
+	s.filter, err = snsfilter.Parse(s.Settings["FilterPolicy"])
+	return err
+}
+
+// index returns the place of a subscription in the topic.
+func (t *topic) index(id string) (i int, found bool) {
+	return slices.BinarySearchFunc(t.subscriptions, id, func(s *subscription, id string) int { return strings.Compare(s.id, id) })
+}
+
+// subscription returns the subscription with a name, or nil. b.mu must be held.
+func (b *backend) subscription(name string) *subscription {
+	topic, id, _ := strings.Cut(name, ":")
+	if t := b.topics[topic]; t != nil {
+		if i, found := t.index(id); found {
+			return t.subscriptions[i]
+		}
+	}
+	return nil
+}
+
+// findSubscription returns the subscription with an ARN. The region makes no difference, because a
+// request for an UnsubscribeURL has none. c.mu must be held.
+func (c *call) findSubscription(arn string) (*subscription, error) {
+	_, name, err := parseARN("SubscriptionArn", arn)
+	s := c.subscription(name)
+	switch {
+	case arn == "":
+		return nil, invalid("SubscriptionArn Reason: no value for required parameter")
+	case err != nil:
+		return nil, err
+	case !strings.Contains(name, ":"):
+		return nil, invalid("SubscriptionId")
+	case s == nil:
+		return nil, errNoSubscription
+	}
+	return s, nil
+}
+
+type subscribeInput struct {
+	TopicArn, Protocol, Endpoint string
+	Attributes                   map[string]string
+}
+
+type subscriptionARN struct{ SubscriptionArn string }
+
+var otherProtocols = strings.Fields("application email email-json firehose http https lambda sms")
+
+// subscribe subscribes a queue. If the queue is subscribed, it only checks that the subscription
+// has the given attributes.
+func (c *call) subscribe(in *subscribeInput) (any, error) {
+	t, err := c.findTopic(in.TopicArn)
+	if err != nil {
+		return nil, err
+	}
+	s := subscription{Endpoint: in.Endpoint, topic: t.name, id: text.NewUUID(), queue: queueInARN(in.Endpoint)}
+	old := slices.IndexFunc(t.subscriptions, func(other *subscription) bool { return other.queue == s.queue })
+	if old >= 0 {
+		s = *t.subscriptions[old]
+	}
+	if err := c.configureSubscription(&s, in.Attributes); err != nil {
+		return nil, err
+	}
+	out := subscriptionARN{c.arn(s.name())}
+	switch protocol, limit := strings.ToLower(in.Protocol), c.limit(maxSubscriptions); {
+	case slices.Contains(otherProtocols, protocol):
+		return nil, notServed("Protocol", "the protocol "+protocol)
+	case protocol != "sqs":
+		return nil, invalid("Amazon SNS does not support this protocol string: %.100s", in.Protocol)
+	case s.queue == "":
+		return nil, invalid("SQS endpoint ARN")
+	case isFIFO(s.queue) && t.fifo == nil:
+		return nil, invalid("Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics")
+	case old >= 0 && s.Settings.equal(t.subscriptions[old].Settings):
+		return out, nil
+	case old >= 0:
+		return nil, c.invalidAttribute("Subscription already exists with different attributes")
+	case t.fifo != nil && len(t.subscriptions) >= maxFIFOSubscriptions:
+		return nil, subscriptionLimitExceeded.errorf("A FIFO topic can have at most %d subscriptions.", maxFIFOSubscriptions)
+	case c.subscriptions >= limit:
+		return nil, subscriptionLimitExceeded.errorf("The server has reached its limit of %d subscriptions. Unsubscribe a queue, or raise the memory limit.", limit)
+	}
+	return out, c.putSubscription(&s)
+}
+
+// confirmSubscription refuses each token: subscriptions are confirmed from the start, so the server
+// issues none.
+func (c *call) confirmSubscription(in *struct{ Token string }) (any, error) {
+	if strings.Trim(in.Token, "0123456789abcdef") != "" {
+		return nil, invalidParameter.errorf("Invalid token")
+	}
+	return nil, invalid("Token")
+}
+
+func (c *call) unsubscribe(in *subscriptionARN) (any, error) {
+	s, err := c.findSubscription(in.SubscriptionArn)
+	if err == errNoSubscription {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return nil, c.removeSubscription(s)
+}
+
+type listedSubscription struct{ SubscriptionArn, Owner, Protocol, Endpoint, TopicArn string }
+
+type listSubscriptionsOutput struct {
+	Subscriptions []listedSubscription
+	NextToken     string
+}
+
+func (c *call) listSubscriptions(in *listInput) (any, error) {
+	return c.subscriptionsOf(slices.Collect(maps.Values(c.topics)), in.NextToken)
+}
+
+func (c *call) listSubscriptionsByTopic(in *listInput) (any, error) {
+	t, err := c.findTopic(in.TopicArn)
+	if err != nil {
+		return nil, err
+	}
+	return c.subscriptionsOf([]*topic{t}, in.NextToken)
+}
+
+func (c *call) subscriptionsOf(topics []*topic, token string) (listSubscriptionsOutput, error) {
+	var names []string
+	for _, t := range topics {
+		for _, s := range t.subscriptions {
+			names = append(names, s.name())
+		}
+	}
+	slices.Sort(names)
+	names, next, err := page(names, token)
+	out := listSubscriptionsOutput{[]listedSubscription{}, next}
+	for _, name := range names {
+		s := c.subscription(name)
+		out.Subscriptions = append(out.Subscriptions, listedSubscription{c.arn(name), c.host.Account, "sqs", s.Endpoint, c.arn(s.topic)})
+	}
+	return out, err
+}
+
+func (c *call) getSubscriptionAttributes(in *subscriptionARN) (any, error) {
+	s, err := c.findSubscription(in.SubscriptionArn)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]string{
+		"SubscriptionArn":              c.arn(s.name()),
+		"TopicArn":                     c.arn(s.topic),
+		"Owner":                        c.host.Account,
+		"SubscriptionPrincipal":        "arn:aws:iam::" + c.host.Account + ":user/memsqs",
+		"Protocol":                     "sqs",
+		"Endpoint":                     s.Endpoint,
+		"PendingConfirmation":          "false",
+		"ConfirmationWasAuthenticated": "true",
+		"RawMessageDelivery":           defaults["RawMessageDelivery"],
+		"FilterPolicyScope":            defaults["FilterPolicyScope"],
+	}
+	maps.Copy(all, s.Settings)
+	if s.filter == nil {
+		delete(all, "FilterPolicyScope")
+	}
+	return attributesOutput{all}, nil
+}
+
+func (c *call) setSubscriptionAttributes(in *setAttributeInput) (any, error) {
+	old, err := c.findSubscription(in.SubscriptionArn)
+	if err != nil {
+		return nil, err
+	}
+	s := *old
+	if err := c.configureSubscription(&s, settings{in.AttributeName: in.AttributeValue}); err != nil {
+		return nil, err
+	}
+	return nil, c.putSubscription(&s)
+}
+
+// configureSubscription sets attributes in a copy of a subscription. c.mu must be held.
+func (c *call) configureSubscription(s *subscription, changes settings) (err error) {
+	s.Settings, err = s.Settings.with(changes, func(name, value string) (string, error) {
+		switch name {
+		case "RawMessageDelivery":
+			return c.oneOf(name, value, "true", "false")
+		case "FilterPolicy":
+			return value, nil
+		case "FilterPolicyScope":
+			if value != "MessageBody" && value != "MessageAttributes" {
+				return "", c.invalidAttribute("%s: Invalid value [%.100s]. Please use either MessageBody or MessageAttributes", name, value)
+			}
+			return value, nil
+		case "RedrivePolicy", "DeliveryPolicy":
+			return value, c.checkDocument(name, value)
+		case "ReplayPolicy":
+			return "", checkNoArchive(name, value)
+		case "SubscriptionRoleArn":
+			return "", notServed(name, "the protocol firehose")
+		}
+		return "", c.unknownAttribute(name)
+	})
+	if err != nil {
+		return err
+	}
+	hadFilter := s.filter != nil
+	if err := s.parse(); err != nil {
+		return c.invalidAttribute("FilterPolicy: %v", err)
+	}
+	switch dead := s.deadLetterQueue; {
+	case dead == "" && s.Settings["RedrivePolicy"] != "":
+		return c.invalidAttribute("RedrivePolicy: deadLetterTargetArn is an invalid arn")
+	case dead != "" && isFIFO(s.queue) && !isFIFO(dead):
+		return c.invalidAttribute("RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic.")
+	case isFIFO(s.topic) && !isFIFO(s.queue) && isFIFO(dead):
+		return c.invalidAttribute("RedrivePolicy: must use a standard queue as DLQ for a standard queue.")
+	case s.filter == nil:
+		delete(s.Settings, "FilterPolicy")
+	case s.filter.Nested && !s.filtersBody():
+		return c.invalidAttribute("Filter policy scope MessageAttributes does not support nested filter policy")
+	case !hadFilter && (c.filters >= maxFilters || countFilters(c.topics[s.topic].subscriptions...) >= maxTopicFilters):
+		return filterPolicyLimitExceeded.errorf("A topic can have at most %d filter policies, and all topics %d.", maxTopicFilters, maxFilters)
+	}
+	return nil
+}
+
+func countFilters(subscriptions ...*subscription) (n int) {
+	for _, s := range subscriptions {
+		if s.filter != nil {
+			n++
+		}
+	}
+	return n
+}
