@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +78,68 @@ func benchmarkCycle(b *testing.B, q queue, id int, group string) {
 		if err := q.Delete(ctx, msgs[0].ReceiptHandle); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// BenchmarkRealMessages compares a cycle of each message with a cycle of one byte. The two take
+// turns, so that other work on the machine slows both. It reports the median of the turns.
+func BenchmarkRealMessages(b *testing.B) {
+	const (
+		compact  = `{"id":17,"name":"a blue chair"},`
+		indented = "{\n  \"id\": 17,\n  \"name\": \"ab\"\n},\n"
+		russian  = `{"name":"синий стул 1"},`
+	)
+	body := func(unit string, size int) string { return strings.Repeat(unit, size/len(unit)) }
+	kind := memsqs.Attribute{DataType: "String", StringValue: "order.created"}
+	tenant := memsqs.Attribute{DataType: "String", StringValue: "acme"}
+	version := memsqs.Attribute{DataType: "Number", StringValue: "3"}
+	for _, test := range []struct {
+		name, body string
+		attributes map[string]memsqs.Attribute
+	}{
+		{"1KiB", body(compact, 1<<10), nil},
+		{"1KiB,indented", body(indented, 1<<10), nil},
+		{"1KiB,Russian", body(russian, 1<<10), nil},
+		{"1KiB,2attributes", body(compact, 1<<10), map[string]memsqs.Attribute{"kind": kind, "tenant": tenant}},
+		{"64KiB", body(compact, 64<<10), nil},
+		{"64KiB,indented", body(indented, 64<<10), nil},
+		{"3attributes", "a", map[string]memsqs.Attribute{"kind": kind, "tenant": tenant, "version": version}},
+	} {
+		b.Run(test.name, func(b *testing.B) {
+			q := newQueue(b, memsqs.Config{})
+			turn := func(in memsqs.SendInput) (nanoseconds float64) {
+				const cycles = 20_000 // enough to pay for their own garbage
+				start := time.Now()
+				for range cycles {
+					cycle(b, q, in)
+				}
+				return float64(time.Since(start)) / cycles
+			}
+			var times, ratios []float64
+			for b.Loop() {
+				took := turn(memsqs.SendInput{Body: test.body, Attributes: test.attributes})
+				times, ratios = append(times, took), append(ratios, took/turn(memsqs.SendInput{Body: "a"}))
+			}
+			slices.Sort(times)
+			slices.Sort(ratios)
+			b.ReportMetric(times[b.N/2], "ns/op")
+			b.ReportMetric(ratios[b.N/2], "x-one-byte")
+		})
+	}
+}
+
+// cycle sends, receives and deletes a message.
+func cycle(t testing.TB, q queue, in memsqs.SendInput) {
+	ctx := context.Background()
+	if _, err := q.Send(ctx, in); err != nil {
+		t.Fatal(err)
+	}
+	msgs, err := q.Receive(ctx, memsqs.ReceiveInput{})
+	if err != nil || len(msgs) != 1 {
+		t.Fatalf("Receive returned %d messages, %v; want one", len(msgs), err)
+	}
+	if err := q.Delete(ctx, msgs[0].ReceiptHandle); err != nil {
+		t.Fatal(err)
 	}
 }
 

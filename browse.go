@@ -130,7 +130,7 @@ type Summary struct {
 // summary is Browse for one message. q.mu must be held.
 func (q *core) summary(m *message) Summary {
 	s := Summary{
-		ID: m.id, GroupID: m.groupID(), DeduplicationID: m.dedupID, Size: m.usage().bytes,
+		ID: m.id(), GroupID: m.groupID(), DeduplicationID: m.dedupID(), Size: m.usage().bytes,
 		SentAt: q.showTime(m.sentAt), ReceiveCount: int(m.receives), State: m.state,
 		ReceivedTooOften: q.isDeadLetter(m), Retrying: m.retrying, Interrupted: m.interrupted,
 		Failure: m.failure(), queue: q, body: m.bodyRef(),

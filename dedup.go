@@ -1,6 +1,7 @@
 package memsqs
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -31,15 +32,20 @@ func (q *core) dedupKey(groupID, dedupID string) string {
 	return dedupID
 }
 
-// recent is a map that forgets each entry five minutes after it was added. The zero value
-// is empty.
+// dedupWindow returns how long the queue remembers deduplication ids.
+func (q *core) dedupWindow() time.Duration {
+	return cmp.Or(q.config().DeduplicationWindow, rememberFor)
+}
+
+// recent is a map that forgets each entry after a window of time. The zero value is empty.
 //
-// It has two generations. The current one takes new entries for five minutes, and then becomes the
-// previous one. After another five minutes, all entries of that have expired. So forgetting
+// It has two generations. The current one takes new entries for one window, and then becomes the
+// previous one. After another window, all entries of that have expired. So forgetting
 // takes no time, and gives the memory back.
 type recent[V any] struct {
 	current, previous generation[V]
 	start             int64 // of current
+	oldest            int64 // entries that were added earlier have expired
 }
 
 type generation[V any] struct {
@@ -52,12 +58,12 @@ type recentEntry[V any] struct {
 	added int64
 }
 
-func (r *recent[V]) get(key string, now int64) (v V, ok bool) {
+func (r *recent[V]) get(key string) (v V, ok bool) {
 	e, ok := r.current.entries[key]
 	if !ok {
 		e, ok = r.previous.entries[key]
 	}
-	if !ok || now-e.added >= int64(rememberFor) {
+	if !ok || e.added < r.oldest {
 		return v, false
 	}
 	return e.value, true
@@ -84,18 +90,19 @@ func (r *recent[V]) remove(key string) {
 }
 
 // len returns how many keys get finds.
-func (r *recent[V]) len(now int64) int {
+func (r *recent[V]) len() int {
 	n := 0
 	for _, added := range [][]int64{r.current.added, r.previous.added} {
-		expired, _ := slices.BinarySearch(added, now-int64(rememberFor)+1)
+		expired, _ := slices.BinarySearch(added, r.oldest)
 		n += len(added) - expired
 	}
 	return n
 }
 
-// forget starts a new generation every five minutes, and drops the previous one.
-func (r *recent[V]) forget(now int64) {
-	if now-r.start >= int64(rememberFor) {
+// forget makes the entries expire that are as old as window, or older.
+func (r *recent[V]) forget(now int64, window time.Duration) {
+	r.oldest = max(r.oldest, now-int64(window)+1)
+	if r.start < r.oldest {
 		r.current, r.previous, r.start = generation[V]{}, r.current, now
 	}
 }

@@ -2,6 +2,7 @@ package memsqs
 
 import (
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/memsqs/memsqs/internal/text"
@@ -17,6 +18,25 @@ type Failure struct {
 	// MaxAttempts is how many attempts the receiver allows, or 0 if that is not known. It is for
 	// people who look at the queue, and has no effect.
 	MaxAttempts int
+}
+
+// Progress tells a receiver whether a message of q can have another attempt. It returns the number
+// of receives that count towards MaxReceiveCount, and the time until the retention ends. Unlike
+// ReceiveCount and SentAt, these are also right for dead letters and for a queue with a [Clock].
+//
+// Progress refuses the same receipt handles as [Queue.ChangeVisibility].
+func Progress(q AnyQueue, receiptHandle string) (receives int, retention time.Duration, err error) {
+	c := coreOrClosed(q)
+	if err := c.Err(); err != nil {
+		return 0, 0, err
+	}
+	c.lock()
+	defer c.unlock()
+	m, _, err := c.find(receiptHandle)
+	if err != nil {
+		return 0, 0, err
+	}
+	return int(m.receives - m.earlierReceives()), c.config().Retention - time.Duration(c.now-m.stored.at), nil
 }
 
 const maxFailureSize = 1024

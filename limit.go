@@ -31,6 +31,18 @@ type Limit struct {
 	waiting  list.List         // of *reservation
 }
 
+// Fits reports whether there is room now for a number of messages with a total size. It reserves
+// nothing, so another send can take the room first. Messages that have just expired may still count.
+// Everything fits into a nil Limit.
+func (l *Limit) Fits(messages, bytes int) bool {
+	if l == nil {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.waiting.Len() == 0 && l.fits(l.used, usage{messages, bytes})
+}
+
 // A usage is a number of messages and their size.
 type usage struct{ messages, bytes int }
 
@@ -52,7 +64,7 @@ func (q *core) reserveRoom(ctx context.Context, in []SendInput, messages []*mess
 			continue
 		}
 		if q.fifo {
-			if _, duplicate := q.sentIDs.get(q.dedupKey(in[i].GroupID, m.dedupID), q.now); duplicate {
+			if _, duplicate := q.sentIDs.get(q.dedupKey(in[i].GroupID, m.dedupID())); duplicate {
 				continue
 			}
 		}

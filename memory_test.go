@@ -51,6 +51,33 @@ func TestMemoryOfWaitingMessages(t *testing.T) {
 	}
 }
 
+func TestMemoryOfAttribute(t *testing.T) {
+	skipIfHeapDiffers(t)
+	const n = 50_000
+	q := newQueue(t, memsqs.Config{})
+	before := heapInUse()
+	for range n {
+		sendInput(t, q, memsqs.SendInput{Body: "a", Attributes: map[string]memsqs.Attribute{"kind": {DataType: "String", StringValue: "b"}}})
+	}
+	got := (heapInUse() - before) / n
+	t.Logf("%d bytes per message", got)
+	require.LessOrEqual(t, got, int64(500))
+}
+
+func TestAllocationsOfCycle(t *testing.T) {
+	skipIfHeapDiffers(t)
+	q, fifo := newQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})
+	require.LessOrEqual(t, testing.AllocsPerRun(1000, func() { cycle(t, q, memsqs.SendInput{Body: "a"}) }), 4.0)
+	var ids []string
+	for i := range 1001 {
+		ids = append(ids, strconv.Itoa(i))
+	}
+	require.LessOrEqual(t, testing.AllocsPerRun(1000, func() {
+		cycle(t, fifo, memsqs.SendInput{Body: "a", GroupID: ids[0], DeduplicationID: ids[0]})
+		ids = ids[1:]
+	}), 6.0)
+}
+
 // sendIDs sends a message for each id. In a FIFO queue, the id is also the message group.
 func sendIDs(t testing.TB, q queue, ids []string) {
 	for _, id := range ids {

@@ -31,6 +31,9 @@ type Snapshot struct {
 	// the queue knows their deduplication ids. Older messages have no effect.
 	Removed iter.Seq[Record]
 
+	// Expired is how many expired messages the store has left out of Messages. They count in [Stats].
+	Expired int
+
 	// StoreBody is for a store that keeps bodies outside of memory. It can be nil. The queue calls it
 	// while it is locked, just before each EventSent, and keeps the result in place of the body. If the
 	// result is nil, the queue keeps the body. The store must be a [LazyJournal].
@@ -55,6 +58,7 @@ func (q *core) restore(s *Snapshot) {
 	}
 	q.findQueue, q.storeBody = s.Queue, s.StoreBody
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
+	q.totals.Expired = uint64(max(0, s.Expired))
 	var ids []restoredID
 	if s.Removed != nil && q.fifo {
 		for r := range s.Removed {
@@ -107,7 +111,7 @@ func (q *core) restoreMessage(r *Record) {
 // message returns the message of r, which is in no queue yet.
 func (r *Record) message() *message {
 	m := &message{
-		id: r.ID, body: r.Body, dedupID: r.DeduplicationID,
+		ids: r.ID + idSeparator + r.DeduplicationID, body: r.Body,
 		sentAt: r.SentAt.UnixNano(), receives: uint32(r.ReceiveCount), receivedAt: int64(r.Position.Received),
 		retrying: r.Retrying, interrupted: r.Interrupted,
 	}
@@ -139,7 +143,7 @@ type restoredID struct {
 // appendID appends the deduplication id of r, if it is still taken. q.mu must be held.
 func (q *core) appendID(ids []restoredID, r *Record) []restoredID {
 	stored := min(int64(r.Position.Stored), q.now)
-	if !q.fifo || r.Position.Number == 0 || q.now-stored >= int64(rememberFor) {
+	if !q.fifo || r.Position.Number == 0 || q.now-stored >= int64(q.dedupWindow()) {
 		return ids
 	}
 	key := q.dedupKey(r.GroupID, r.DeduplicationID)
@@ -150,6 +154,7 @@ func (q *core) appendID(ids []restoredID, r *Record) []restoredID {
 func (q *core) restoreIDs(ids []restoredID) {
 	slices.SortStableFunc(ids, func(a, b restoredID) int { return cmp.Compare(a.added, b.added) })
 	for _, id := range ids {
+		q.sentIDs.oldest = min(q.sentIDs.oldest, id.added) // a store can use negative times
 		q.sentIDs.remove(id.key)
 		q.sentIDs.add(id.key, id.value, id.added)
 	}

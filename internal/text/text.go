@@ -6,34 +6,7 @@ import (
 	"encoding/hex"
 	"math/rand/v2"
 	"strings"
-	"unicode/utf8"
 )
-
-// IndexDisallowed returns the index of the first character in s that a message
-// cannot contain, or of the first byte that is not UTF-8. It returns -1 if there
-// is none (rule 2.5).
-func IndexDisallowed(s string) int {
-	for i := 0; i < len(s); {
-		if ' ' <= s[i] && s[i] < utf8.RuneSelf { // nearly all
-			i++
-			continue
-		}
-		r, n := utf8.DecodeRuneInString(s[i:])
-		switch {
-		case r == utf8.RuneError && n == 1:
-			return i
-		case !IsAllowed(r):
-			return i
-		}
-		i += n
-	}
-	return -1
-}
-
-// IsAllowed reports whether a message can contain the Unicode character r (rule 2.5).
-func IsAllowed(r rune) bool {
-	return r >= ' ' && r != 0xFFFE && r != 0xFFFF || r == '\t' || r == '\n' || r == '\r'
-}
 
 // IsID reports whether s can be a message group id, a deduplication id or a
 // receive request attempt id: 1 to 128 printable ASCII characters, and no space
