@@ -234,6 +234,9 @@ func (s *sender) FIFO() bool {
 	return ok && q.FIFO()
 }
 
+// Unwrap returns the queue, so that packages pubsub and outbox can read its configuration.
+func (s *sender) Unwrap() pubsub.Sender { return s.Sender }
+
 // Send implements [pubsub.Sender].
 func (s *sender) Send(ctx context.Context, in memsqs.SendInput) (result memsqs.SendResult, err error) {
 	batch := []memsqs.SendInput{in}

@@ -196,6 +196,11 @@ func TestPartlyFailedBatch(t *testing.T) {
 	}, r.metrics(t))
 }
 
+func TestSenderUnwraps(t *testing.T) {
+	q := newQueue(t, memsqs.Config{})
+	require.Same(t, q, newRecorder().Sender("q", q).(interface{ Unwrap() pubsub.Sender }).Unwrap())
+}
+
 func TestInstrumentWithoutHandler(t *testing.T) {
 	c := pubsub.Consumer{Queue: newQueue(t, memsqs.Config{})}
 	newRecorder().Instrument("q", &c)
