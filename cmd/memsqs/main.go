@@ -29,6 +29,7 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/page"
+	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -162,8 +163,11 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 	if err := createQueues(server, c.queues.members); err != nil {
 		return nil, nil, err
 	}
-	for _, n := range c.topics {
-		return nil, nil, n.errorf("topics are not served")
+	if _, err := snshttp.Serve(server); err != nil {
+		return nil, nil, dataError{err}
+	}
+	if err := c.createTopics(server); err != nil {
+		return nil, nil, err
 	}
 	inv, err := c.takeInventory(server, restored)
 	maps.Copy(opts.Verify, c.keys) // last, because the calls above are not signed
