@@ -30,6 +30,7 @@
 //	duplicates           none                     possible in standard queues
 //	short polls          find all messages        can miss messages
 //	durations            exact                    rounded up to seconds
+//	Number attributes    unchanged                lose leading and trailing zeros
 //	InvisibleUntil       always set               needs a VisibilityTimeout in the ReceiveInput
 //	Purge                at any time              once a minute
 //	Stats                exact                    approximate, and can fail
@@ -50,11 +51,14 @@
 //	ChangeVisibility,        sqs:ChangeMessageVisibility
 //	ChangeVisibilityBatch
 //	Purge                    sqs:PurgeQueue
-//	Stats                    sqs:GetQueueAttributes
+//	Stats, Retention         sqs:GetQueueAttributes
 //	Redrive                  sqs:StartMessageMoveTask, sqs:ListMessageMoveTasks,
 //	                         sqs:CancelMessageMoveTask, sqs:ReceiveMessage, sqs:DeleteMessage,
 //	                         sqs:GetQueueAttributes;
 //	                         on the target: sqs:SendMessage, sqs:GetQueueAttributes
+//
+// A pubsub.Consumer receives, deletes and changes visibility, and sends to its DeadLetterQueue. It
+// also asks both queues for their Retention, but goes on without an answer. Drain calls Stats.
 //
 // If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
 // needs kms:Decrypt and kms:GenerateDataKey.

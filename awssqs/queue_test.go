@@ -145,7 +145,7 @@ func TestQueueAnswersAsInTheProcess(t *testing.T) {
 				Body: "hello\r\n\U0001F600",
 				Attributes: map[string]memsqs.Attribute{
 					"text":   {DataType: "String.label", StringValue: "é"},
-					"number": {DataType: "Number", StringValue: "007.0"},
+					"number": {DataType: "Number", StringValue: "7.5"},
 					"bytes":  {DataType: "Binary", BinaryValue: []byte{0, 0xff}},
 				},
 				TraceHeader: "Root=1-5759e988-bd862e3fe1be46a994272793",
@@ -337,6 +337,12 @@ func TestStats(t *testing.T) {
 	stats, err := onSQS(t, orders).Stats(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, memsqs.Stats{Name: "orders", Messages: 4, Visible: 2, Delayed: 1, InFlight: 1}, stats)
+}
+
+func TestRetention(t *testing.T) {
+	retention, err := onSQS(t, newQueue(t, memsqs.Config{Retention: time.Hour})).Retention(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, time.Hour, retention)
 }
 
 // Package pubsub works on Amazon SQS.
