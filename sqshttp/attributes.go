@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/query"
 )
 
 type getAttributesInput struct {
@@ -62,6 +63,9 @@ func (c *call) setQueueAttributes(in *setAttributesInput) (any, error) {
 
 // changeAttributes changes attributes of a queue, all of them or none (rule 18.4).
 func (c *call) changeAttributes(q *queue, values map[string]string) error {
+	if err := checkPolicySizes(values); err != nil {
+		return err
+	}
 	var others map[string]string
 	var refused error
 	err := q.Configure(func(cfg *memsqs.Config) {
@@ -80,6 +84,16 @@ func (c *call) changeAttributes(q *queue, values map[string]string) error {
 	others["LastModifiedTimestamp"] = showTime(c.server.now())
 	q.attributes = others
 	return c.save(q)
+}
+
+// checkPolicySizes refuses attributes whose JSON is too large to decode.
+func checkPolicySizes(values map[string]string) error {
+	for _, name := range []string{"Policy", "RedriveAllowPolicy", "RedrivePolicy"} {
+		if len(values[name]) > 1<<20 || query.CountJSON([]byte(values[name])) != nil {
+			return invalidAttributeValue.errorf("Invalid value for the parameter %s. Reason: It has more than 1 MiB or more than %d values.", name, query.MaxValues)
+		}
+	}
+	return nil
 }
 
 // compareAttributes refuses to create a queue that exists with other attributes (rule 19.3). A client can write the same

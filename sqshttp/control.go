@@ -1,10 +1,11 @@
 package sqshttp
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"iter"
 	"net/http"
 	"strconv"
 	"strings"
@@ -19,6 +20,17 @@ const controlPath = "/_memsqs/"
 // A done is the reply to a request that needs no other.
 type done struct{ Now time.Time }
 
+// localStackHealth is where existing health checks ask LocalStack. They ask ElasticMQ at /health.
+const localStackHealth = "/_localstack/health"
+
+// isHealthCheck reports whether the request is a health check. A queue can have the name "health", too.
+func (c *call) isHealthCheck() bool {
+	if c.URL.Path == "/health" || c.URL.Path == localStackHealth {
+		return c.Method != http.MethodPost && c.Method != http.MethodOptions && !c.URL.Query().Has("Action")
+	}
+	return c.URL.Path == controlPath+"health"
+}
+
 // health answers a health check.
 func (c *call) health() *http.Response {
 	var failure error
@@ -32,6 +44,15 @@ func (c *call) health() *http.Response {
 	}
 	if failure != nil {
 		return c.response(http.StatusServiceUnavailable, "application/json", toJSON(struct{ Message string }{failure.Error()}))
+	}
+	if c.URL.Path != controlPath+"health" {
+		// Scripts search the reply for "sqs": "running" or for "sqs": "available", with the space.
+		services := `"sqs": "running"`
+		if c.server.mounted() != nil {
+			services = `"sns": "running", ` + services
+		}
+		body := fmt.Appendf(nil, `{"services": {%s}, "features": {%s}}`, services, strings.ReplaceAll(services, "running", "available"))
+		return c.response(http.StatusOK, "application/json", body)
 	}
 	return c.response(http.StatusOK, "application/json", toJSON(done{c.server.now().UTC()}))
 }
@@ -60,7 +81,7 @@ func (c *call) control() *http.Response {
 		if !ok {
 			return refuse(http.StatusConflict, "the server has no manual clock")
 		}
-		d, err := time.ParseDuration(query.Get("duration"))
+		d, err := time.ParseDuration(cmp.Or(query.Get("duration"), query.Get("seconds")+"s"))
 		if err != nil || d < 0 {
 			return refuse(http.StatusBadRequest, "the query is %q; it must be like duration=1h30m", c.URL.RawQuery)
 		}
@@ -90,32 +111,23 @@ func (c *call) control() *http.Response {
 				return refuse(http.StatusBadRequest, "max is %q; it must be a positive number", text)
 			}
 		}
-		resp := c.response(http.StatusOK, "application/json", nil)
-		resp.Body = io.NopCloser(io.MultiReader(strings.NewReader(`{"Messages":[`), &messageReader{messages: q.Peek(limit)}, strings.NewReader("]}")))
-		resp.ContentLength = -1
-		return resp
+		return c.streamResponse("application/json", func(w *bufio.Writer) { writeMessages(w, peek(q, limit)) })
 	}
 	return reply(http.StatusOK, done{s.now().UTC()})
 }
 
-// A messageReader returns messages as JSON, separated by commas. It encodes one at a time, because
-// all of them can be large.
-type messageReader struct {
-	messages []memsqs.MessageState
-	text     []byte // of the current message
-}
-
-func (r *messageReader) Read(p []byte) (int, error) {
-	if len(r.text) == 0 {
-		if len(r.messages) == 0 {
-			return 0, io.EOF
-		}
-		r.text = toJSON(r.messages[0])
-		if r.messages = r.messages[1:]; len(r.messages) > 0 {
-			r.text = append(r.text, ',')
+// peek returns the first messages of a queue. Unlike Peek, it needs memory for only one of them.
+func peek(q memsqs.AnyQueue, limit int) iter.Seq[memsqs.MessageState] {
+	return func(yield func(memsqs.MessageState) bool) {
+		n := 0
+		for summary := range memsqs.Browse(q) {
+			m, err := summary.Load()
+			if err != nil {
+				continue // deleted meanwhile, or damaged, which the store reports
+			}
+			if n++; !yield(m) || n == limit {
+				return
+			}
 		}
 	}
-	n := copy(p, r.text)
-	r.text = r.text[n:]
-	return n, nil
 }

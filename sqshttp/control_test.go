@@ -74,3 +74,18 @@ func TestAdvance(t *testing.T) {
 		require.Len(t, <-received, 1)
 	})
 }
+
+func TestHealthChecksOfOtherServers(t *testing.T) {
+	s := NewServer(Options{Verify: map[string]string{"key": "secret"}})
+	for _, path := range []string{"/health", "/_localstack/health"} {
+		r, err := http.NewRequest("GET", "http://sqs.test"+path, nil)
+		require.NoError(t, err)
+		status, _, body := do(t, s, r)
+		require.Equal(t, 200, status)
+		require.Equal(t, `{"services": {"sqs": "running"}, "features": {"sqs": "available"}}`, body)
+	}
+	s = NewServer(Options{})
+	mustCall[any](t, s, "CreateQueue", in{"QueueName": "health"})
+	postForm(t, s, "/health", "Action=SendMessage&MessageBody=m")
+	require.Equal(t, 1, s.Queue("health").Stats().Messages)
+}

@@ -31,6 +31,9 @@
 // since the end of 2023, and the older Query protocol. Errors have the codes, the status and, where
 // it is known, the text of SQS. A call that the server refuses has changed nothing.
 //
+// Package snshttp adds topics of Amazon SNS. Clients of other AWS services get an error that says
+// what the server has.
+//
 // When a client disconnects during a receive, its messages become visible again at once. If the
 // receive has a receive request attempt id, they stay in flight, so that the client can repeat the
 // receive.
@@ -42,7 +45,7 @@
 //	POST /_memsqs/advance?duration=1h30m  moves the clock forward; the Clock must be a *memsqs.ManualClock
 //	POST /_memsqs/fail?operation=SendMessage&count=2&error=RequestThrottled
 //	                                      makes the next two calls fail
-//	POST /_memsqs/reset                   removes all queues, and ends all failures
+//	POST /_memsqs/reset                   removes all queues and topics, and ends all failures
 //	GET  /_memsqs/peek?queue=NAME&max=10  returns messages with their states, without receiving them
 //	GET  /_memsqs/stats?queue=NAME        returns the numbers of a queue
 //	GET  /metrics                         returns the numbers of all queues for Prometheus
@@ -58,11 +61,15 @@
 // # Running a server for a long time
 //
 // GET /_memsqs/health works without Control and without a signature. Its status is 200, or 503 if a queue cannot write to its
-// [Store]. Set MaxMemory in [Options], and
-// timeouts in the [http.Server]. Web pages cannot use the server, except those of AllowedOrigins.
+// [Store]. GET /health and GET /_localstack/health have the same status, for the health checks of
+// other servers.
+//
+// Set MaxMemory in [Options], and timeouts in the [http.Server]. Web pages cannot use the server,
+// except those of AllowedOrigins.
 //
 // # Differences from Amazon SQS
 //
 // The differences of package memsqs apply. The server stores policies and encryption settings, but
-// does not enforce permissions and does not encrypt. It does not limit the rate of calls.
+// does not enforce permissions and does not encrypt. It does not limit the rate of calls. A request
+// can have 8 MiB and 4,000 values.
 package sqshttp

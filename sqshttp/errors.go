@@ -59,6 +59,11 @@ var (
 )
 
 func (c *errorCode) errorf(format string, args ...any) *apiError {
+	for i, arg := range args {
+		if s, ok := arg.(string); ok && len(s) > 2000 { // a reply must not repeat megabytes of input
+			args[i] = strings.ToValidUTF8(s[:2000], "") + "..."
+		}
+	}
 	return &apiError{c, fmt.Sprintf(format, args...)}
 }
 

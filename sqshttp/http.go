@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -17,10 +16,6 @@ import (
 	"github.com/memsqs/memsqs/internal/text"
 )
 
-// maxBody is the size limit of a request. The largest batch has 1 MiB, which is 6 MiB if every byte
-// is escaped as in \u0041.
-const maxBody = 8 << 20
-
 // A call is a request that the server is answering.
 type call struct {
 	*http.Request
@@ -32,6 +27,7 @@ type call struct {
 	origin    string // of the web page that makes the request, if it is in AllowedOrigins
 	query     bool   // uses the Query protocol, not JSON
 	body      []byte
+	release   func() // releases the bytes that the call holds of a budget
 }
 
 // operations are the operations of SQS. They decode their input with the given function. Operations
@@ -73,6 +69,9 @@ func operation[In any](do func(*call, *In) (any, error)) func(*call, func(any) e
 		if err := c.Context().Err(); err != nil {
 			return nil, err
 		}
+		if err := c.checkRoom(); err != nil {
+			return nil, err
+		}
 		return do(c, in)
 	}
 }
@@ -91,13 +90,19 @@ func lockedOperation[In any](do func(*call, *In) (any, error)) func(*call, func(
 
 // ServeHTTP answers a request of a client.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	resp, _ := s.answer(r)
+	c := s.newCall(r)
+	defer func() { c.release() }()
+	resp, _ := c.answer()
 	maps.Copy(w.Header(), resp.Header)
 	if resp.ContentLength >= 0 {
 		w.Header().Set("Content-Length", strconv.FormatInt(resp.ContentLength, 10))
 	}
 	w.WriteHeader(resp.StatusCode)
-	io.Copy(w, resp.Body)
+	if s, ok := resp.Body.(*stream); ok {
+		s.encode(w)
+	} else {
+		io.Copy(w, resp.Body)
+	}
 }
 
 // Do answers a request like the Do method of an [http.Client], but without a network and without
@@ -123,12 +128,23 @@ func (s *Server) Do(r *http.Request) (*http.Response, error) {
 // answer answers a request. If the server could not finish the request, the response has status 503, and answer also returns
 // the error.
 func (s *Server) answer(r *http.Request) (*http.Response, error) {
-	start := time.Now()
+	c := s.newCall(r)
+	defer func() { c.release() }()
+	return c.answer()
+}
+
+func (s *Server) newCall(r *http.Request) *call {
 	region, _ := credentialOf(r).scope()
-	c := &call{Request: r, server: s, id: text.NewUUID(), service: "sqs", region: cmp.Or(region, s.opts.Region)}
+	c := &call{Request: r, server: s, id: text.NewUUID(), release: func() {}, service: "sqs", region: cmp.Or(region, s.opts.Region)}
 	contentType := strings.ToLower(r.Header.Get("Content-Type"))
 	c.query = r.Header.Get("X-Amz-Target") == "" && !strings.HasPrefix(contentType, "application/x-amz-json-")
-	if r.URL.Path == controlPath+"health" {
+	return c
+}
+
+// answer is Server.answer for a caller that calls c.release when it has written the reply.
+func (c *call) answer() (*http.Response, error) {
+	s, r, start := c.server, c.Request, time.Now()
+	if c.isHealthCheck() {
 		return c.health(), nil
 	}
 	var out any
@@ -172,14 +188,8 @@ func (c *call) do() (any, error) {
 	if c.Method != "" && c.Method != http.MethodGet && c.Method != http.MethodPost {
 		return nil, methodNotAllowed.errorf("The method of the request is %.20q; it must be GET or POST.", c.Method)
 	}
-	if c.Body != nil {
-		var err error
-		if c.body, err = io.ReadAll(io.LimitReader(&bodyReader{Reader: c.Body, server: c.server}, maxBody+1)); err != nil {
-			return nil, fmt.Errorf("reading the body of the request: %w", err)
-		}
-		if len(c.body) > maxBody {
-			return nil, bodyTooLarge.errorf("The request has more than %d bytes.", maxBody)
-		}
+	if err := c.readBody(); err != nil {
+		return nil, err
 	}
 	// Amazon::SQS::Simple for Perl sends forms with an X-Amz-Target. With curl, JSON has the type of
 	// a form unless the user says otherwise.

@@ -1,14 +1,19 @@
 package sqshttp
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
+	"iter"
 	"net/http"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/memsqs/memsqs/internal/query"
 )
 
 // This file has the protocol AWS JSON 1.0.
@@ -39,6 +44,9 @@ func (c *call) doJSON() (any, error) {
 func (c *call) decodeJSON(in any) error {
 	if len(c.body) == 0 {
 		return nil
+	}
+	if err := query.CountJSON(c.body); err != nil {
+		return err
 	}
 	err := json.Unmarshal(markInvalid(c.body), in)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
@@ -85,11 +93,31 @@ func (c *call) jsonResponse(out any, refused *apiError) *http.Response {
 		resp.Header["X-Amzn-Query-Error"] = []string{refused.code + ";" + refused.faultType()} // rule 23.5
 		return resp
 	}
+	if out, _ := out.(receiveMessageOutput); out.large {
+		return c.streamResponse(contentType, func(w *bufio.Writer) { writeMessages(w, slices.Values(out.Messages)) })
+	}
 	var body []byte
 	if out != nil { // rule 23.2
 		body = toJSON(out)
 	}
 	return c.response(http.StatusOK, contentType, body)
+}
+
+// writeMessages writes an object with a list of messages. It encodes one at a time, because all of
+// them can be large.
+func writeMessages[M any](w *bufio.Writer, messages iter.Seq[M]) {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	w.WriteString(`{"Messages":[`)
+	separator := ""
+	for m := range messages {
+		w.WriteString(separator)
+		if e.Encode(m) != nil {
+			return // the client has gone
+		}
+		separator = ","
+	}
+	w.WriteString("]}")
 }
 
 // toJSON returns v as JSON. HTML in it stays readable.

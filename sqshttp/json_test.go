@@ -25,10 +25,10 @@ func TestJSONReplies(t *testing.T) {
 // An error has its name, its older code and its status (rules 23.4, 23.5).
 func TestJSONErrors(t *testing.T) {
 	s := newServer(t, Options{})
-	status, header, body := do(t, s, newRequest(t, "DeleteMessage", in{"QueueUrl": "q", "ReceiptHandle": "<h>"}))
+	status, header, body := do(t, s, newRequest(t, "DeleteMessage", in{"QueueUrl": "q", "ReceiptHandle": "h"}))
 	require.Equal(t, http.StatusNotFound, status)
 	require.Equal(t, "ReceiptHandleIsInvalid;Sender", header.Get("x-amzn-query-error"))
-	require.Equal(t, `{"__type":"com.amazonaws.sqs#ReceiptHandleIsInvalid","message":"The input receipt handle \"<h>\" is not a valid receipt handle."}`, body)
+	require.Equal(t, `{"__type":"com.amazonaws.sqs#ReceiptHandleIsInvalid","message":"The input receipt handle \"h\" is not a valid receipt handle."}`, body)
 }
 
 // A body that is not valid is refused with a SerializationException (rule 23.8).

@@ -1,54 +1,119 @@
 package sqshttp
 
 import (
-	"io"
 	"runtime"
 	"runtime/metrics"
+	"sync"
 	"time"
 )
 
-// checkMemory refuses a call if the heap of the process has more than limit bytes.
-func (s *Server) checkMemory(limit int64) error {
-	if s.opts.MaxMemory == 0 || heapSize() <= limit {
+// This file limits what the server stores. budget.go limits what requests use for a moment.
+
+// The server can have one of each for so many bytes of MaxMemory.
+const (
+	memoryPerQueue    = 16 << 10
+	memoryPerLongPoll = 128 << 10
+)
+
+// limit returns how many things of a kind the server can have, or 0 if there is no limit.
+func (s *Server) limit(memoryPerThing int64) int {
+	if s.opts.MaxMemory <= 0 {
+		return 0
+	}
+	return int(min(max(s.opts.MaxMemory/memoryPerThing, 100), 1<<30))
+}
+
+// checkQueueLimit refuses a new queue if the server has too many. s.mu must be held.
+func (s *Server) checkQueueLimit() error {
+	if most := s.limit(memoryPerQueue); most > 0 && len(s.queues) >= most {
+		return overLimit.errorf("The server has %d queues, and its memory limit allows %d. Delete a queue, or raise the limit.", len(s.queues), most)
+	}
+	return nil
+}
+
+// A heapMeter estimates the memory in use. The runtime only knows it after a garbage collection,
+// so the meter adds the bytes that it has admitted since.
+type heapMeter struct {
+	mu       sync.Mutex // guards the fields below
+	cycle    uint64     // of the latest collection
+	admitted int64
+
+	collecting sync.Mutex // is held during a collection, and guards nextGC
+	nextGC     time.Time
+}
+
+// admit reports whether size more bytes fit, and if so counts them. If they would not even have
+// fitted at the latest collection, the heap is full.
+func (h *heapMeter) admit(size, limit int64) (fits, full bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	live, cycle := heapSize()
+	if cycle != h.cycle {
+		h.cycle, h.admitted = cycle, 0
+	}
+	if fits = live+h.admitted+size <= limit; fits {
+		h.admitted += size
+	}
+	return fits, live+size > limit-limit/64 // the margin saves a collection for each last message
+}
+
+// heapSize returns the size of the objects that the latest garbage collection has found in use,
+// and the number of that collection.
+func heapSize() (bytes int64, cycle uint64) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
+}
+
+// checkMemory refuses a call unless the heap has room for size more bytes. s.mu must not be held.
+func (s *Server) checkMemory(size int) error {
+	h, limit := &s.heap, s.opts.MaxMemory
+	if limit == 0 {
 		return nil
 	}
-	// heapSize is the size at the latest garbage collection. Run another one, but not all the time.
-	s.gcMu.Lock()
-	defer s.gcMu.Unlock()
-	if time.Since(s.lastGC) > time.Second {
+	fits, full := h.admit(int64(size), limit)
+	switch {
+	case fits:
+		return nil
+	case !full:
+		h.collecting.Lock()
+	case !h.collecting.TryLock(): // a full server does not make all its clients wait
+		return noMemory()
+	}
+	defer h.collecting.Unlock()
+	fits, full = h.admit(int64(size), limit)
+	if start := time.Now(); !fits && (!full || !start.Before(h.nextGC)) {
 		for _, q := range s.Queues() {
 			q.Stats() // removes expired messages
 		}
+		if sns := s.mounted(); sns != nil {
+			sns.Expire()
+		}
 		runtime.GC()
-		s.lastGC = time.Now()
+		h.nextGC = time.Now().Add(min(10*time.Since(start), time.Second))
+		fits, _ = h.admit(int64(size), limit)
 	}
-	if heapSize() <= limit {
-		return nil
+	if !fits {
+		return noMemory()
 	}
-	return requestThrottled.errorf("The server has reached its memory limit. Receive and delete messages, purge a queue, or raise the limit.")
+	return nil
 }
 
-// heapSize returns the size of the objects that the latest garbage collection has found in use.
-func heapSize() int64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(sample)
-	return int64(sample[0].Value.Uint64())
+func noMemory() error {
+	return requestThrottled.errorf("The server has reached its memory limit. Receive and delete messages, purge or delete a queue, or raise the limit.")
 }
 
-// A bodyReader reads the body of a request. If the body is large, it checks the memory limit.
-type bodyReader struct {
-	io.Reader
-	server *Server
-	size   int // so far
-}
-
-func (r *bodyReader) Read(p []byte) (int, error) {
-	if r.size > 64<<10 {
-		if err := r.server.checkMemory(r.server.opts.MaxMemory); err != nil {
-			return 0, err
+// checkRoom refuses a call that would store more than the server has room for.
+func (c *call) checkRoom() error {
+	size := len(c.body) + len(c.URL.RawQuery)
+	switch c.operation {
+	case "SendMessage", "SendMessageBatch", "AddPermission":
+		return c.server.checkMemory(size)
+	case "CreateQueue", "SetQueueAttributes", "TagQueue":
+		// Small settings always fit: consumers declare their queue before they can empty it.
+		if size > memoryPerQueue/8 {
+			return c.server.checkMemory(size)
 		}
 	}
-	n, err := r.Reader.Read(p)
-	r.size += n
-	return n, err
+	return nil
 }

@@ -49,7 +49,7 @@ memsqs_queue_sent_total{messaging_destination_name="orders"} 2
 	})
 }
 
-// docs/monitoring.md has all metrics, and only these.
+// docs/monitoring.md has all metrics of queues, and only these.
 func TestDocumentedMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text, err := os.ReadFile("../docs/monitoring.md")
@@ -61,7 +61,7 @@ func TestDocumentedMetrics(t *testing.T) {
 			return names
 		}
 		have := names(`# TYPE (\S+)`, newMetrics(t))
-		require.Equal(t, have, names("(?m)^\\| `(\\S+)`", string(text)))
+		require.Equal(t, have, names("(?m)^\\| `(memsqs_queue_\\S+)`", string(text)))
 		require.Subset(t, have, names(`(memsqs_queue_\w+)`, string(text)))
 	})
 }

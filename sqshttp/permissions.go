@@ -3,6 +3,7 @@ package sqshttp
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 )
 
 // A policy is the value of a queue's Policy attribute. The server stores it, and does not enforce it.
@@ -44,6 +45,14 @@ type addPermissionInput struct {
 	Actions       []string
 }
 
+// sharedActions are the actions that AddPermission can grant (rule 22.5).
+var sharedActions = strings.Fields(`* ChangeMessageVisibility ChangeMessageVisibilityBatch DeleteMessage DeleteMessageBatch
+	GetQueueAttributes GetQueueUrl ListDeadLetterSourceQueues PurgeQueue ReceiveMessage SendMessage SendMessageBatch`)
+
+// ownerActions are the other operations.
+var ownerActions = strings.Fields(`AddPermission CancelMessageMoveTask CreateQueue DeleteQueue ListMessageMoveTasks ListQueueTags
+	ListQueues RemovePermission SetQueueAttributes StartMessageMoveTask TagQueue UntagQueue`)
+
 // addPermission adds a statement to the policy of a queue (rule 22.1).
 func (c *call) addPermission(in *addPermissionInput) (any, error) {
 	q, err := c.find(in.QueueUrl)
@@ -64,6 +73,14 @@ func (c *call) addPermission(in *addPermissionInput) (any, error) {
 		return nil, overLimit.errorf("%d Actions were found, maximum allowed is 7.", n)
 	case p.find(in.Label) >= 0:
 		return nil, invalidValue("Label", in.Label, "Already exists.")
+	}
+	for _, action := range in.Actions {
+		if slices.Contains(ownerActions, action) {
+			return nil, invalidValue("ActionName", "SQS:"+action, "Only the queue owner is allowed to invoke this action.")
+		}
+		if !slices.Contains(sharedActions, action) {
+			return nil, invalidValue("ActionName", "SQS:"+action, "Please refer to the appropriate WSDL for a list of valid actions.")
+		}
 	}
 
 	type statement struct {

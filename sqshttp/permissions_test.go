@@ -23,13 +23,15 @@ func TestPermissions(t *testing.T) {
 	require.Equal(t, head+one+","+two+"]}", policy())
 
 	requireRefused(t, s, map[string]refused{
-		"same label":    {"AddPermission", add("one", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Value one for parameter Label is invalid. Reason: Already exists."},
-		"unknown label": {"RemovePermission", remove("x"), "InvalidParameterValue", "Value x for parameter Label is invalid. Reason: can't find label."},
-		"bad label":     {"AddPermission", add("a b", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Can only include alphanumeric"},
-		"no label":      {"AddPermission", add("", []string{"1"}, []string{"*"}), "MissingParameter", "The request must contain the parameter Label."},
-		"no account":    {"AddPermission", add("x", nil, []string{"*"}), "MissingParameter", "The request must contain the parameter AWSAccountIds."},
-		"no action":     {"AddPermission", add("x", []string{"1"}, nil), "MissingParameter", "The request must contain the parameter Actions."},
-		"eight actions": {"AddPermission", add("x", []string{"1"}, strings.Split("********", "")), "OverLimit", "8 Actions were found, maximum allowed is 7."}, // rule 22.3
+		"same label":     {"AddPermission", add("one", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Value one for parameter Label is invalid. Reason: Already exists."},
+		"unknown label":  {"RemovePermission", remove("x"), "InvalidParameterValue", "Value x for parameter Label is invalid. Reason: can't find label."},
+		"bad label":      {"AddPermission", add("a b", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Can only include alphanumeric"},
+		"owner's action": {"AddPermission", add("x", []string{"1"}, []string{"*", "DeleteQueue"}), "InvalidParameterValue", "Value SQS:DeleteQueue for parameter ActionName is invalid. Reason: Only the queue owner"},
+		"unknown action": {"AddPermission", add("x", []string{"1"}, []string{"Fly"}), "InvalidParameterValue", "list of valid actions"},
+		"no label":       {"AddPermission", add("", []string{"1"}, []string{"*"}), "MissingParameter", "The request must contain the parameter Label."},
+		"no account":     {"AddPermission", add("x", nil, []string{"*"}), "MissingParameter", "The request must contain the parameter AWSAccountIds."},
+		"no action":      {"AddPermission", add("x", []string{"1"}, nil), "MissingParameter", "The request must contain the parameter Actions."},
+		"eight actions":  {"AddPermission", add("x", []string{"1"}, strings.Split("********", "")), "OverLimit", "8 Actions were found, maximum allowed is 7."}, // rule 22.3
 	})
 
 	mustCall[any](t, s, "RemovePermission", remove("one"))

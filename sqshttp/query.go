@@ -1,6 +1,8 @@
 package sqshttp
 
 import (
+	"bufio"
+	"bytes"
 	"mime"
 	"net/http"
 	"strings"
@@ -64,5 +66,10 @@ func (c *call) queryResponse(out any, refused *apiError) *http.Response {
 	case e != nil:
 		return c.response(status, "text/xml", protocol.ErrorReply(c.id, e))
 	}
-	return c.response(status, "text/xml", protocol.Reply(c.operation, c.id, out))
+	if out, _ := out.(receiveMessageOutput); out.large {
+		return c.streamResponse("text/xml", func(w *bufio.Writer) { protocol.WriteReply(w, c.operation, c.id, out) })
+	}
+	var b bytes.Buffer
+	protocol.WriteReply(&b, c.operation, c.id, out)
+	return c.response(status, "text/xml", b.Bytes())
 }

@@ -87,7 +87,7 @@ func TestQueryErrors(t *testing.T) {
 		xml        string
 	}{
 		{"/", "Action=DeleteMessage&QueueUrl=q&ReceiptHandle=%3Cx%01%3E", 404, // rule 24.2
-			`<Error><Type>Sender</Type><Code>ReceiptHandleIsInvalid</Code><Message>The input receipt handle &quot;&lt;x` + "\ufffd" + `&gt;&quot; is not a valid receipt handle.</Message><Detail/></Error><RequestId>`},
+			`<Error><Type>Sender</Type><Code>ReceiptHandleIsInvalid</Code><Message>The input receipt handle is invalid.</Message><Detail/></Error><RequestId>`},
 		{"/", "Action=SendMessage&QueueUrl=none", 400, "<Message>The specified queue does not exist for this wsdl version.</Message>"},           // rule 24.9
 		{"/", "Action=FooBar", 400, "<Code>InvalidAction</Code>"},                                                                                // rule 24.8
 		{"/0/q", "Action=ListQueues", 400, "<Code>InvalidAction</Code><Message>The action ListQueues is not valid for this endpoint.</Message>"}, // rule 24.7
@@ -192,4 +192,24 @@ func FuzzQuery(f *testing.F) {
 			}
 		})
 	})
+}
+
+// Without an action, the reply is XML even for a client that asks for JSON (rule 24.8).
+func TestNoActionIsXML(t *testing.T) {
+	r, err := http.NewRequest("GET", "http://sqs.test/000000000000/q", nil)
+	require.NoError(t, err)
+	r.Header.Set("Accept", "application/json")
+	status, _, body := do(t, newServer(t, Options{}), r)
+	require.Equal(t, 404, status)
+	require.Equal(t, "<UnknownOperationException/>\n", body)
+}
+
+func TestErrorsRepeatInputSafely(t *testing.T) {
+	s := newServer(t, Options{})
+	_, body := postForm(t, s, "/q", "Action=RemovePermission&Label=%22%3Cx%00%3E")
+	require.Contains(t, body, "Value &quot;&lt;x\ufffd&gt; for parameter Label")
+	_, _, body = do(t, s, newRequest(t, "RemovePermission", in{"QueueUrl": "q", "Label": "<x>"}))
+	require.Contains(t, body, "Value <x> for parameter Label")
+	_, body = postForm(t, s, "/q", "Action=RemovePermission&Label="+strings.Repeat("x", 1<<20))
+	require.Contains(t, body, "Value "+strings.Repeat("x", 2000)+"... for parameter Label")
 }

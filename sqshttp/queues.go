@@ -1,6 +1,7 @@
 package sqshttp
 
 import (
+	"cmp"
 	"encoding/base64"
 	"maps"
 	"slices"
@@ -30,7 +31,7 @@ func (c *call) createQueue(in *createQueueInput) (any, error) {
 	if err := checkName(in.QueueName, fifo); err != nil {
 		return nil, err
 	}
-	if err := checkTags(in.Tags, len(in.Tags)); err != nil {
+	if err := cmp.Or(checkTags(in.QueueName, in.Tags, len(in.Tags)), checkPolicySizes(in.Attributes)); err != nil {
 		return nil, err
 	}
 	if q := s.find(in.QueueName); q != nil {
@@ -40,6 +41,9 @@ func (c *call) createQueue(in *createQueueInput) (any, error) {
 		return queueURLOutput{c.url(in.QueueName)}, nil
 	}
 
+	if err := s.checkQueueLimit(); err != nil {
+		return nil, err
+	}
 	cfg := memsqs.Config{Name: in.QueueName, Clock: s.opts.Clock}
 	attributes := s.newAttributes(fifo)
 	if err := s.apply(in.Attributes, &cfg, fifo, attributes); err != nil {
@@ -287,7 +291,7 @@ func (c *call) tagQueue(in *tagQueueInput) (any, error) {
 	all := make(map[string]string)
 	maps.Copy(all, q.tags)
 	maps.Copy(all, in.Tags)
-	if err := checkTags(in.Tags, len(all)); err != nil {
+	if err := checkTags(q.name, in.Tags, len(all)); err != nil {
 		return nil, err
 	}
 	q.tags = all
@@ -295,9 +299,9 @@ func (c *call) tagQueue(in *tagQueueInput) (any, error) {
 }
 
 // checkTags refuses tags that a queue cannot have, or a total that is too high (rule 21.2).
-func checkTags(tags map[string]string, total int) error {
+func checkTags(queue string, tags map[string]string, total int) error {
 	if total > 50 {
-		return invalidParameterValue.errorf("Too many tags: a queue can have 50.")
+		return invalidParameterValue.errorf("Too many tags added for queue %s.", queue)
 	}
 	for key, value := range tags {
 		if n := utf8.RuneCountInString(key); n < 1 || n > 128 || utf8.RuneCountInString(value) > 256 {
@@ -321,7 +325,7 @@ func (c *call) untagQueue(in *untagQueueInput) (any, error) {
 		return nil, err
 	}
 	if len(in.TagKeys) == 0 {
-		return nil, missing("TagKeys")
+		return nil, invalidParameterValue.errorf("Tag keys must be between 1 and 128 characters in length.") // rule 21.4
 	}
 	for _, key := range in.TagKeys {
 		delete(q.tags, key)

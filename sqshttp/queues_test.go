@@ -31,7 +31,7 @@ func TestCreateQueueRefuses(t *testing.T) {
 		"suffix without FIFO":     {"CreateQueue", create("new.fifo", nil, nil), "InvalidParameterValue", badName}, // rule 19.2
 		"only a suffix":           {"CreateQueue", create(".fifo", fifo, nil), "InvalidParameterValue", badFIFOName},
 		"81 with the suffix":      {"CreateQueue", create(strings.Repeat("n", 76)+".fifo", fifo, nil), "InvalidParameterValue", badFIFOName},
-		"51 tags":                 {"CreateQueue", create("new", nil, manyTags), "InvalidParameterValue", "Too many tags"}, // rule 21.2
+		"51 tags":                 {"CreateQueue", create("new", nil, manyTags), "InvalidParameterValue", "Too many tags added for queue new."}, // rule 21.2
 		"reserved tag":            {"CreateQueue", create("new", nil, in{"AWS:x": ""}), "InvalidParameterValue", "reserved"},
 		"bad attribute":           {"CreateQueue", create("new", in{"DelaySeconds": "901"}, nil), "InvalidAttributeValue", "DelaySeconds"},
 		"no name to find":         {"GetQueueUrl", in{}, "InvalidParameterValue", "Must specify a queue name."}, // rule 19.9
@@ -234,7 +234,7 @@ func TestTags(t *testing.T) {
 
 	requireRefused(t, s, map[string]refused{ // rule 21.2
 		"no tags":     {"TagQueue", in{"QueueUrl": "tagged"}, "MissingParameter", "The request must contain the parameter Tags."},
-		"no keys":     {"UntagQueue", in{"QueueUrl": "tagged"}, "MissingParameter", "The request must contain the parameter TagKeys."},
+		"no keys":     {"UntagQueue", in{"QueueUrl": "tagged"}, "InvalidParameterValue", "Tag keys must be between 1 and 128 characters in length."},
 		"empty key":   {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{"": "v"}}, "InvalidParameterValue", "between 1 and 128 characters"},
 		"long key":    {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{strings.Repeat("ü", 129): "v"}}, "InvalidParameterValue", "between 1 and 128 characters"},
 		"long value":  {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{"k": strings.Repeat("ü", 257)}}, "InvalidParameterValue", "up to 256"},

@@ -2,6 +2,7 @@ package sqshttp
 
 import (
 	"errors"
+	"regexp"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -151,6 +152,8 @@ func checkVisibilityChange(r *receipt, prefix string) error {
 	return nil
 }
 
+var base64Text = regexp.MustCompile(`^[A-Za-z0-9+/=]*$`)
+
 // receiptError returns SQS's error for an error of Delete or ChangeVisibility, or nil.
 func (c *call) receiptError(err error, r *receipt, batch bool) error {
 	var reason string
@@ -158,6 +161,9 @@ func (c *call) receiptError(err error, r *receipt, batch bool) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, memsqs.ErrReceiptHandleIsInvalid): // rule 8.10
+		if !base64Text.MatchString(r.ReceiptHandle) { // rule 8.14
+			return receiptHandleIsInvalid.errorf("The input receipt handle is invalid.")
+		}
 		return receiptHandleIsInvalid.errorf(`The input receipt handle "%s" is not a valid receipt handle.`, r.ReceiptHandle)
 	case errors.Is(err, memsqs.ErrReceiptHandleExpired): // rules 8.5, 11.5
 		reason = "The receipt handle has expired"

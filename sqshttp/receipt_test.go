@@ -110,3 +110,21 @@ func TestChangeMessageVisibilityRefuses(t *testing.T) {
 			"ReceiptHandleIsInvalid", gone}, refuseReceipt(t, s, "ChangeMessageVisibility", "q", handle, 1)) // rule 11.5
 	})
 }
+
+func TestTextsForInvalidHandles(t *testing.T) {
+	s := newServer(t, Options{})
+	for handle, want := range map[string]string{
+		"invalid-handle": "The input receipt handle is invalid.",
+		"garbage":        `The input receipt handle "garbage" is not a valid receipt handle.`,
+	} {
+		_, text := refusal(t, s, "DeleteMessage", in{"QueueUrl": "q", "ReceiptHandle": handle})
+		require.Equal(t, want, text)
+		out := mustCall[receiptBatchOutput](t, s, "DeleteMessageBatch", in{"QueueUrl": "q", "Entries": []in{{"Id": "a", "ReceiptHandle": handle}}})
+		require.Equal(t, []failedEntry{{"a", true, "ReceiptHandleIsInvalid", want}}, out.Failed)
+	}
+}
+
+func TestBatchEntryNeedsATimeout(t *testing.T) {
+	out := mustCall[receiptBatchOutput](t, newServer(t, Options{}), "ChangeMessageVisibilityBatch", in{"QueueUrl": "q", "Entries": []in{{"Id": "a", "ReceiptHandle": "h"}}})
+	require.Equal(t, []failedEntry{{"a", true, "MissingParameter", "The request must contain the parameter ChangeMessageVisibilityBatchRequestEntry.1.VisibilityTimeout."}}, out.Failed)
+}

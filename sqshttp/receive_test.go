@@ -230,3 +230,20 @@ func TestDrain(t *testing.T) {
 		require.Equal(t, 1, s.Queue("q").Stats().Visible)
 	})
 }
+
+// The sender and the receiver each get the MD5 of the number that they see (rule 3.5).
+func TestNumbersLoseTheirZeros(t *testing.T) {
+	s := newServer(t, Options{})
+	for number, want := range map[string]string{
+		"000123.4500": "123.45", "100": "100", "10.0": "10", "000": "0", "-00.50": "-0.5", "01.50E10": "1.5E10",
+	} {
+		attributes := func(n string) map[string]attribute {
+			return map[string]attribute{"n": {DataType: "Number.int", StringValue: n}, "s": {DataType: "String", StringValue: number}}
+		}
+		sent := mustCall[sendMessageOutput](t, s, "SendMessage", in{"QueueUrl": "q", "MessageBody": "m", "MessageAttributes": attributes(number)})
+		require.Equal(t, md5OfAttributes(attributes(number)), sent.MD5OfMessageAttributes)
+		m := receive(t, s, "q")[0]
+		require.Equal(t, attributes(want), m.MessageAttributes)
+		require.Equal(t, md5OfAttributes(attributes(want)), m.MD5OfMessageAttributes)
+	}
+}

@@ -181,3 +181,29 @@ func TestMoveTasksRefuse(t *testing.T) {
 	}
 	requireRefused(t, s, calls)
 }
+
+func TestMoveTaskWaitsForMessagesInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDeadLetterQueue(t, 3)
+		receive(t, s, "dead", in{"MaxNumberOfMessages": 1})
+		startTask(t, s, 500)
+		time.Sleep(29 * time.Second)
+		task := latestTask(t, s)
+		require.Equal(t, "RUNNING", task.Status)
+		require.Equal(t, 3, task.ApproximateNumberOfMessagesToMove)
+		require.Equal(t, 2, task.ApproximateNumberOfMessagesMoved)
+		time.Sleep(3 * time.Second)
+		require.Equal(t, "COMPLETED", latestTask(t, s).Status)
+		require.Equal(t, []string{"1", "2", "0"}, bodies(receive(t, s, "q")))
+	})
+}
+
+func TestMoveTaskFailsWithoutASource(t *testing.T) {
+	s := newDeadLetterQueue(t, 0)
+	send(t, s, "dead", "sent directly")
+	mustCall[any](t, s, "StartMessageMoveTask", in{"SourceArn": arn("dead")})
+	task := latestTask(t, s)
+	require.Equal(t, "FAILED", task.Status)
+	require.Equal(t, "CouldNotDetermineMessageSource", task.FailureReason)
+	require.Len(t, receive(t, s, "dead"), 1)
+}

@@ -51,9 +51,6 @@ type sendMessageOutput struct {
 }
 
 func (c *call) sendMessage(in *sendMessageInput) (any, error) {
-	if err := c.server.checkMemory(c.server.opts.MaxMemory); err != nil {
-		return nil, err
-	}
 	q, err := c.findForMessages(in.QueueUrl)
 	if err != nil {
 		return nil, err
@@ -93,11 +90,8 @@ type sentEntry struct {
 }
 
 // sendMessageBatch sends up to 10 messages. If a message breaks a rule, only that message fails,
-// except for the rules of checkBatch and checkFIFOIDs.
+// except for the rules of checkBatch, checkFIFOIDs and, in a FIFO queue, checkDelay.
 func (c *call) sendMessageBatch(in *sendBatchInput) (any, error) {
-	if err := c.server.checkMemory(c.server.opts.MaxMemory); err != nil {
-		return nil, err
-	}
 	q, err := c.findForMessages(in.QueueUrl)
 	if err != nil {
 		return nil, err
@@ -118,6 +112,9 @@ func (c *call) sendMessageBatch(in *sendBatchInput) (any, error) {
 		m := &in.Entries[i].message
 		if err := checkFIFOIDs(q, m); err != nil { // rules 11.8, 13.1
 			return nil, invalidParameterValue.errorf("%s", err.message)
+		}
+		if err := checkDelay(q, m); err != nil && q.FIFO() { // rule 11.9
+			return nil, err
 		}
 		var msg memsqs.SendInput
 		msg, errs[i] = c.sendInput(q, m, c.entryPrefix(i))
@@ -167,6 +164,20 @@ func checkFIFOIDs(q memsqs.AnyQueue, m *message) *apiError {
 	return nil
 }
 
+const notForThisType = "The request include parameter that is not valid for this queue type."
+
+// checkDelay refuses a delay that a message cannot have.
+func checkDelay(q memsqs.AnyQueue, m *message) error {
+	switch delay := m.DelaySeconds; {
+	case delay == nil:
+	case *delay < 0 || *delay > 900: // rule 5.2
+		return invalidValue("DelaySeconds", *delay, "DelaySeconds must be >= 0 and <= 900.")
+	case *delay > 0 && q.FIFO(): // rule 5.3
+		return invalidValue("DelaySeconds", *delay, notForThisType)
+	}
+	return nil
+}
+
 // sendInput returns a message as the queue takes it, or refuses it. It checks the rules that the
 // queue does not know, and those for which SQS has an error text of its own. In a batch, prefix
 // names the entry.
@@ -179,18 +190,15 @@ func (c *call) sendInput(q memsqs.AnyQueue, m *message, prefix string) (msg mems
 		msg.Attributes[name] = memsqs.Attribute{DataType: a.DataType, StringValue: a.StringValue, BinaryValue: a.BinaryValue}
 	}
 
-	const notForThisType = "The request include parameter that is not valid for this queue type."
-	switch delay := m.DelaySeconds; {
+	switch err := checkDelay(q, m); {
 	case m.MessageBody == "": // rule 1.1
 		return msg, missing(prefix + "MessageBody")
-	case delay != nil && (*delay < 0 || *delay > 900): // rule 5.2
-		return msg, invalidValue("DelaySeconds", *delay, "DelaySeconds must be >= 0 and <= 900.")
-	case delay != nil && *delay > 0 && q.FIFO(): // rule 5.3
-		return msg, invalidValue("DelaySeconds", *delay, notForThisType)
+	case err != nil:
+		return msg, err
 	case m.MessageDeduplicationId != nil && !q.FIFO(): // rule 1.4
 		return msg, invalidValue("MessageDeduplicationId", *m.MessageDeduplicationId, notForThisType)
-	case delay != nil:
-		msg.Delay = new(time.Duration(*delay) * time.Second)
+	case m.DelaySeconds != nil:
+		msg.Delay = new(time.Duration(*m.DelaySeconds) * time.Second)
 	}
 	if msg.GroupID, err = checkID("MessageGroupId", m.MessageGroupId); err != nil { // rules 1.5, 12.2
 		return msg, err

@@ -95,8 +95,13 @@ func TestSendMessageBatchRefusesAnEntry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, Options{})
 			setAttributes(t, s, "q", in{"MaximumMessageSize": "2048"})
-			out := mustCall[sendBatchOutput](t, s, "SendMessageBatch", `{"QueueUrl":"`+m.operation+`","Entries":[{"Id":"a",`+members(m.operation, nil, "1")+
-				`},{"Id":"b",`+members(m.operation, m.input, "2")+`},{"Id":"c",`+members(m.operation, nil, "3")+`}]}`)
+			batch := `{"QueueUrl":"` + m.operation + `","Entries":[{"Id":"a",` + members(m.operation, nil, "1") +
+				`},{"Id":"b",` + members(m.operation, m.input, "2") + `},{"Id":"c",` + members(m.operation, nil, "3") + `}]}`
+			if m.operation == "q.fifo" && strings.Contains(batch, "DelaySeconds") { // rule 11.9
+				requireRefused(t, s, map[string]refused{"as a whole": {"SendMessageBatch", batch, m.code, m.text}})
+				return
+			}
+			out := mustCall[sendBatchOutput](t, s, "SendMessageBatch", batch)
 			require.Len(t, out.Failed, 1)
 			require.Equal(t, "b", out.Failed[0].Id)
 			require.True(t, out.Failed[0].SenderFault)

@@ -47,6 +47,9 @@ type Options struct {
 	// MaxMemory is how many bytes the heap of the process can have. If it has more, sends fail with
 	// RequestThrottled, and SDKs try again. Clients can still receive and delete messages. Zero
 	// means no limit.
+	//
+	// MaxMemory also allows one queue, topic and subscription for each 16 KiB, and one waiting
+	// receive for each 128 KiB, but at least 100 of each. Large requests and replies take turns.
 	MaxMemory int64
 
 	// OnAdd is called with each queue before clients can use it, if it is not nil. It must not call
@@ -78,8 +81,10 @@ type Server struct {
 	plan          fault.Plan                      // which calls fail
 	sns           atomic.Pointer[service.Service] // set by Mount
 
-	gcMu   sync.Mutex // guards lastGC
-	lastGC time.Time  // when checkMemory ran the garbage collector
+	// These enforce MaxMemory.
+	heap              heapMeter
+	requests, replies *budget
+	longPolls         atomic.Int64
 
 	mu               sync.Mutex // guards the fields below, and those of the queues
 	store            Store      // of the queues that clients create, or nil
@@ -98,6 +103,8 @@ type queue struct {
 	tags       map[string]string
 	purgedAt   time.Time
 	tasks      []*moveTask // the latest 10, oldest first
+
+	messageSize atomic.Int64 // the average in the latest receive; needs no lock
 }
 
 // NewServer returns a server without queues.
@@ -107,6 +114,8 @@ func NewServer(opts Options) *Server {
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{
 		opts:             opts,
+		requests:         newBudget(opts.MaxMemory / 16),
+		replies:          newBudget(opts.MaxMemory / 8),
 		queues:           make(map[string]*queue),
 		deleted:          make(map[string]time.Time),
 		deadLetterQueues: make(map[string]bool),
@@ -249,7 +258,7 @@ func (c *call) arn(name string) string {
 // nameInARN returns the name of the queue with the given ARN, or "" if it is not one of a queue.
 // Region and account make no difference.
 func nameInARN(arn string) string {
-	part := strings.Split(arn, ":")
+	part := strings.SplitN(arn, ":", 7)
 	if len(part) != 6 || part[0] != "arn" || part[2] != "sqs" {
 		return ""
 	}

@@ -16,14 +16,15 @@ func (s *Server) Mount(sns service.Service) error {
 		return errors.New("sqshttp: the service is nil")
 	}
 	sns.Start(service.Host{
-		Region:      s.opts.Region,
-		Account:     s.opts.Account,
-		Logger:      s.opts.Logger,
-		Now:         s.now,
-		Plan:        &s.plan,
-		Queue:       s.Queue,
-		Save:        s.saveSNS,
-		CheckMemory: func(int) error { return s.checkMemory(s.opts.MaxMemory) },
+		Region:       s.opts.Region,
+		Account:      s.opts.Account,
+		Logger:       s.opts.Logger,
+		Now:          s.now,
+		Plan:         &s.plan,
+		Queue:        s.Queue,
+		Save:         s.saveSNS,
+		CheckMemory:  s.checkMemory,
+		MaxResources: s.limit(memoryPerQueue),
 	})
 	if !s.sns.CompareAndSwap(nil, &sns) {
 		return errors.New("sqshttp: the server already serves topics")

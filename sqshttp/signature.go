@@ -111,7 +111,7 @@ func (c *call) verify() error {
 	return nil
 }
 
-func hash(s string) string {
+func hash[Text string | []byte](s Text) string {
 	sum := sha256.Sum256([]byte(s))
 	return hex.EncodeToString(sum[:])
 }
@@ -145,7 +145,7 @@ func (c *call) canonical(names []string) string {
 		}
 		lines = append(lines, name+":"+value)
 	}
-	return strings.Join(append(lines, "", strings.Join(names, ";"), hash(string(c.body))), "\n")
+	return strings.Join(append(lines, "", strings.Join(names, ";"), hash(c.body)), "\n")
 }
 
 // escapeURL escapes all characters except letters, digits and "-_.~".

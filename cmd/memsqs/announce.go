@@ -7,19 +7,21 @@ import (
 	"strings"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
 // An inventory is the part of the start text that says what the server has.
 type inventory struct {
+	topics   *snshttp.Server
 	queues   []string       // their names
 	restored map[string]int // the number of messages, for the queues from -data
 }
 
 // takeInventory lists the queues, the configured ones first. It warns of attributes that only the
 // data file has.
-func (c *config) takeInventory(server *sqshttp.Server, restored []memsqs.AnyQueue) (*inventory, error) {
-	inv := &inventory{restored: make(map[string]int)}
+func (c *config) takeInventory(server *sqshttp.Server, topics *snshttp.Server, restored []memsqs.AnyQueue) (*inventory, error) {
+	inv := &inventory{topics: topics, restored: make(map[string]int)}
 	for _, q := range c.queues.members {
 		inv.queues = append(inv.queues, q.name)
 	}
@@ -61,6 +63,9 @@ func (c *config) announce(w io.Writer, addr net.Addr, inv *inventory) {
 	if len(inv.queues) == 0 {
 		fmt.Fprintln(w, "queue     none; use -queue NAME, or let a program create it")
 	}
+	for _, name := range inv.topics.Topics() {
+		fmt.Fprintf(w, "topic     arn:aws:sns:%s:%s:%s\n", c.region, c.account, name)
+	}
 	for _, warning := range c.warnings {
 		fmt.Fprintf(w, "warning   %s\n", warning)
 	}
@@ -69,7 +74,7 @@ func (c *config) announce(w io.Writer, addr net.Addr, inv *inventory) {
 		unsigned, credentials = "", ""
 	}
 	fmt.Fprintf(w, "AWS CLI   aws --endpoint-url %s --region %s %ssqs list-queues\n", endpoint, c.region, unsigned)
-	fmt.Fprintf(w, "AWS SDKs  export AWS_ENDPOINT_URL_SQS=%s AWS_REGION=%s AWS_DEFAULT_REGION=%[2]s%[3]s\n", endpoint, c.region, credentials) // Python needs the second region
+	fmt.Fprintf(w, "AWS SDKs  export AWS_ENDPOINT_URL_SQS=%s AWS_ENDPOINT_URL_SNS=%[1]s AWS_REGION=%s AWS_DEFAULT_REGION=%[2]s%[3]s\n", endpoint, c.region, credentials) // Python needs the second region
 	if c.manualClock {
 		fmt.Fprintf(w, "clock     curl -X POST '%s/_memsqs/advance?duration=1h'\n", endpoint)
 	}

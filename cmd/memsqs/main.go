@@ -163,13 +163,14 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 	if err := createQueues(server, c.queues.members); err != nil {
 		return nil, nil, err
 	}
-	if _, err := snshttp.Serve(server); err != nil {
+	topics, err := snshttp.Serve(server)
+	if err != nil {
 		return nil, nil, dataError{err}
 	}
 	if err := c.createTopics(server); err != nil {
 		return nil, nil, err
 	}
-	inv, err := c.takeInventory(server, restored)
+	inv, err := c.takeInventory(server, topics, restored)
 	maps.Copy(opts.Verify, c.keys) // last, because the calls above are not signed
 	return server, inv, err
 }

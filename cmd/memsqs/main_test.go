@@ -95,7 +95,7 @@ func TestAnnouncement(t *testing.T) {
 queue     ENDPOINT/123456789012/orders
 queue     ENDPOINT/123456789012/jobs.fifo
 AWS CLI   aws --endpoint-url ENDPOINT --region eu-west-3 --no-sign-request sqs list-queues
-AWS SDKs  export AWS_ENDPOINT_URL_SQS=ENDPOINT AWS_REGION=eu-west-3 AWS_DEFAULT_REGION=eu-west-3 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
+AWS SDKs  export AWS_ENDPOINT_URL_SQS=ENDPOINT AWS_ENDPOINT_URL_SNS=ENDPOINT AWS_REGION=eu-west-3 AWS_DEFAULT_REGION=eu-west-3 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
 `, c.output)
 	_, body := c.call(t, "ListQueues", "")
 	require.Equal(t, `{"QueueUrls":["`+c.endpoint+`/123456789012/jobs.fifo","`+c.endpoint+`/123456789012/orders"]}`, body)

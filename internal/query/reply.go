@@ -1,9 +1,9 @@
 package query
 
 import (
-	"bytes"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,16 +11,14 @@ import (
 	"github.com/memsqs/memsqs/internal/text"
 )
 
-// Reply returns the XML for the output of an operation. A nil output has no result element. Empty
+// WriteReply writes the XML for the output of an operation. A nil output has no result element. Empty
 // strings and nil fields are left out.
-func (p Protocol) Reply(operation, requestID string, output any) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `<?xml version="1.0"?><%sResponse xmlns="%s">`, operation, p.namespace())
+func (p Protocol) WriteReply(b io.Writer, operation, requestID string, output any) {
+	fmt.Fprintf(b, `<?xml version="1.0"?><%sResponse xmlns="%s">`, operation, p.namespace())
 	if output != nil {
-		codec{p, operation}.writeXML(&b, operation+"Result", reflect.ValueOf(output))
+		codec{p, operation}.writeXML(b, operation+"Result", reflect.ValueOf(output))
 	}
-	fmt.Fprintf(&b, `<ResponseMetadata><RequestId>%s</RequestId></ResponseMetadata></%sResponse>`, requestID, operation)
-	return b.Bytes()
+	fmt.Fprintf(b, `<ResponseMetadata><RequestId>%s</RequestId></ResponseMetadata></%sResponse>`, requestID, operation)
 }
 
 // ErrorReply returns the XML for an error.
@@ -39,24 +37,25 @@ func S3ErrorReply(e *Error) []byte {
 }
 
 // writeXML writes v as an element, or as one element for each part of a list or a map.
-func (c codec) writeXML(b *bytes.Buffer, name string, v reflect.Value) {
+func (c codec) writeXML(b io.Writer, name string, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
 			c.writeXML(b, name, v.Elem())
 		}
 	case reflect.Struct:
-		fmt.Fprintf(b, "<%s>", name)
-		start := b.Len()
-		for _, f := range reflect.VisibleFields(v.Type()) {
-			if field := v.FieldByIndex(f.Index); !f.Anonymous && f.IsExported() && !isAbsent(field) {
-				c.writeXML(b, c.name(f), field)
-			}
-		}
-		if b.Len() == start { // rule 6.5
-			b.Truncate(start - 1)
-			b.WriteString("/>")
+		fields := slices.DeleteFunc(reflect.VisibleFields(v.Type()), func(f reflect.StructField) bool {
+			field := v.FieldByIndex(f.Index)
+			isEmpty := (field.Kind() == reflect.Map || field.Kind() == reflect.Slice) && field.Len() == 0
+			return f.Anonymous || !f.IsExported() || isAbsent(field) || isEmpty && c.protocol == SQS
+		})
+		if len(fields) == 0 { // rule 6.5
+			fmt.Fprintf(b, "<%s/>", name)
 			return
+		}
+		fmt.Fprintf(b, "<%s>", name)
+		for _, f := range fields {
+			c.writeXML(b, c.name(f), v.FieldByIndex(f.Index))
 		}
 		fmt.Fprintf(b, "</%s>", name)
 	case reflect.Map:
@@ -84,6 +83,10 @@ func (c codec) writeXML(b *bytes.Buffer, name string, v reflect.Value) {
 		for i := range v.Len() {
 			c.writeXML(b, name, v.Index(i))
 		}
+	case reflect.String:
+		fmt.Fprintf(b, "<%s>", name)
+		xmlEscaper.WriteString(b, toAllowed(v.String()))
+		fmt.Fprintf(b, "</%s>", name)
 	default:
 		fmt.Fprintf(b, "<%s>%s</%[1]s>", name, escapeXML(fmt.Sprint(v)))
 	}
@@ -102,8 +105,10 @@ func sortedKeys(m reflect.Value) []reflect.Value {
 
 var xmlEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\r", "&#xD;") // rule 24.5
 
-// escapeXML escapes a text. Characters that XML cannot contain become U+FFFD.
-func escapeXML(s string) string {
+func escapeXML(s string) string { return xmlEscaper.Replace(toAllowed(s)) }
+
+// toAllowed replaces the characters that XML cannot contain with U+FFFD.
+func toAllowed(s string) string {
 	if text.IndexDisallowed(s) >= 0 {
 		s = strings.Map(func(r rune) rune {
 			if text.IndexDisallowed(string(r)) >= 0 {
@@ -112,7 +117,7 @@ func escapeXML(s string) string {
 			return r
 		}, s)
 	}
-	return xmlEscaper.Replace(s)
+	return s
 }
 
 // An Object is an object in JSON.
@@ -141,7 +146,7 @@ func objectOf(v reflect.Value) any {
 			if name == "Messages" || name == "QueueUrls" {
 				name = strings.ToLower(name[:1]) + name[1:]
 			}
-			if field := v.FieldByIndex(f.Index); !f.Anonymous {
+			if field := v.FieldByIndex(f.Index); !f.Anonymous && f.IsExported() {
 				fields[name] = nil
 				if !isAbsent(field) {
 					fields[name] = objectOf(field)

@@ -30,6 +30,9 @@ type Service interface {
 	// error, the client gets status 503.
 	Do(context.Context, *Call) (output any, err error)
 
+	// Expire frees the memory of expired things. Host.CheckMemory can call it.
+	Expire()
+
 	// Reset removes everything, from the store too.
 	Reset()
 }

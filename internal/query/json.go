@@ -1,0 +1,42 @@
+package query
+
+// CountJSON returns a [*TooManyError] if a JSON text has more than MaxValues members and elements.
+// It does not decode the text, nor check that it is valid.
+func CountJSON(text []byte) error {
+	var name []byte // of the current member of the outer object
+	values, elements, depth := 0, 0, 0
+	opened := false // the previous character opens an object or a list
+	for i := 0; i < len(text) && (values <= MaxValues || depth > 1); i++ {
+		c := text[i]
+		if c <= ' ' {
+			continue
+		}
+		if c == ',' || opened && c != '}' && c != ']' {
+			values++
+			if depth == 2 {
+				elements++
+			}
+		}
+		opened = c == '{' || c == '['
+		switch {
+		case opened:
+			depth++
+		case c == '}' || c == ']':
+			depth--
+		case c == '"':
+			start := i + 1
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+			if depth == 1 {
+				name, elements = text[start:min(i, start+100, len(text))], 0
+			}
+		}
+	}
+	if values > MaxValues {
+		return &TooManyError{string(name), elements}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package sqshttp
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// This file reads the bodies of requests and writes those of large replies, with few copies.
+
+// maxBody is the size limit of a request. The largest batch has 1 MiB, which is 6 MiB if every byte
+// is escaped as in \u0041.
+const maxBody = 8 << 20
+
+// readBody reads the body of the request into c.body.
+func (c *call) readBody() error {
+	if c.Body == nil {
+		return nil
+	}
+	r := io.LimitReader(c.Body, maxBody+1)
+	var err error
+	if c.body, err = io.ReadAll(io.LimitReader(r, smallSize)); err == nil && len(c.body) == smallSize {
+		size := int64(maxBody)
+		if c.ContentLength > 0 {
+			size = min(size, c.ContentLength)
+		}
+		if stalled := c.hold(c.server.requests, size); stalled && c.server.checkMemory(int(size)) != nil {
+			c.release()
+			io.Copy(io.Discard, r) // some clients only read the reply when they have sent everything
+			return requestThrottled.errorf("The server has no memory for this request while other large requests are unfinished.")
+		}
+		b := bytes.NewBuffer(c.body)
+		if c.ContentLength > 0 {
+			b.Grow(int(size))
+		}
+		_, err = b.ReadFrom(r)
+		c.body = b.Bytes()
+	}
+	if err != nil {
+		return fmt.Errorf("reading the body of the request: %w", err)
+	}
+	if len(c.body) > maxBody {
+		return bodyTooLarge.errorf("The request has more than %d bytes.", maxBody)
+	}
+	return nil
+}
+
+// A stream is the body of a reply that is encoded while it goes to the network.
+type stream struct {
+	write   func(*bufio.Writer) // nil once it has been called
+	encoded bytes.Buffer        // for callers of Read
+}
+
+// streamResponse returns a response with status 200 whose body comes from write.
+func (c *call) streamResponse(contentType string, write func(*bufio.Writer)) *http.Response {
+	resp := c.response(http.StatusOK, contentType, nil)
+	resp.Body, resp.ContentLength = &stream{write: write}, -1
+	return resp
+}
+
+func (s *stream) encode(w io.Writer) {
+	if s.write != nil {
+		b := bufio.NewWriterSize(w, 32<<10)
+		s.write(b)
+		b.Flush() // fails only if the client has gone
+		s.write = nil
+	}
+}
+
+func (s *stream) Read(p []byte) (int, error) {
+	s.encode(&s.encoded)
+	return s.encoded.Read(p)
+}
+
+func (s *stream) Close() error { return nil }
