@@ -34,7 +34,7 @@ func TestControl(t *testing.T) {
 		{"POST", "advance?duration=1h", 200, `^{"Now":"2026-01-02T04:04:14.5Z"}$`},
 		{"GET", "stats?queue=q", 200, `"Messages":2,"Visible":2,.*"OldestAge":3609.5}$`},
 		{"GET", "peek?queue=q", 200, `"Body":"a",.*"State":"Visible",.*"Body":"b"`},
-		{"GET", "peek?queue=q&max=1", 200, `^{"Messages":\[{[^{}]*}\]}$`},
+		{"GET", "peek?queue=q&max=1", 200, `^{"Messages":\[{([^{}]|:{[^{}]*})*}\]}$`},
 
 		{"POST", "advance", 400, `^{"Message":"the query is \\"\\"; it must be like duration=1h30m"}$`},
 		{"POST", "advance?duration=-1s", 400, `it must be like duration`},

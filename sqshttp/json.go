@@ -106,7 +106,7 @@ func (c *call) jsonResponse(out any, refused *apiError) *http.Response {
 // writeMessages writes an object with a list of messages. It encodes one at a time, because all of
 // them can be large.
 func writeMessages[M any](w *bufio.Writer, messages iter.Seq[M]) {
-	e := json.NewEncoder(w)
+	e := json.NewEncoder(oneLine{w})
 	e.SetEscapeHTML(false)
 	w.WriteString(`{"Messages":[`)
 	separator := ""
@@ -118,6 +118,14 @@ func writeMessages[M any](w *bufio.Writer, messages iter.Seq[M]) {
 		separator = ","
 	}
 	w.WriteString("]}")
+}
+
+// oneLine leaves out the line break that a json.Encoder writes after each value.
+type oneLine struct{ w *bufio.Writer }
+
+func (o oneLine) Write(p []byte) (int, error) {
+	_, err := o.w.Write(bytes.TrimSuffix(p, []byte("\n")))
+	return len(p), err
 }
 
 // toJSON returns v as JSON. HTML in it stays readable.
