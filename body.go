@@ -72,15 +72,15 @@ func (q *core) load(b bodyRef) (string, error) {
 // A delivery is the result of a receive, before its stored bodies are loaded.
 type delivery struct {
 	msgs   []Message
-	bodies []bodyRef // of msgs; nil if none is a StoredBody
+	bodies *[maxReceiveMessages]bodyRef // of msgs; nil if none is a StoredBody
 }
 
 // bodyRefs returns the bodies for a delivery.
-func bodyRefs(batch []*message) []bodyRef {
+func bodyRefs(batch []*message) *[maxReceiveMessages]bodyRef {
 	if !slices.ContainsFunc(batch, func(m *message) bool { return m.storedBody() != nil }) {
 		return nil
 	}
-	refs := make([]bodyRef, len(batch))
+	refs := new([maxReceiveMessages]bodyRef)
 	for i, m := range batch {
 		refs[i] = m.bodyRef()
 	}

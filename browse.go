@@ -3,6 +3,7 @@ package memsqs
 import (
 	"errors"
 	"iter"
+	"slices"
 	"time"
 )
 
@@ -59,26 +60,20 @@ func (q *core) state(m *message) MessageState {
 	return s
 }
 
+// browsePart is how many messages Browse reads while it locks the queue.
+const browsePart = 64
+
 // scan yields the result of look for each message that is in q at the start, and is still there at
 // its turn. It locks the queue to look at up to partSize messages, and unlocks it to yield.
 func scan[T any](q *core, partSize int, look func(*message) T) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		q.lockUpToDate()
-		end := moment{q.now, q.lastNumber}
+		c := cursor{next: beginning, end: moment{q.now, q.lastNumber}}
 		size := min(partSize, maxSteps, q.all.len())
-		part := make([]T, 0, size)
-		for next := beginning; ; q.lockUpToDate() {
-			more, seen := false, 0
-			for m := range q.all.from(next) {
-				if seen == size {
-					next, more = m.stored, m.stored.number <= end.number || m.stored.before(end)
-					break
-				}
-				seen++
-				if m.stored.number <= end.number { // a new dead letter can be anywhere in q.all
-					part = append(part, look(m))
-				}
-			}
+		var small [browsePart]T // on the stack
+		part := slices.Grow(small[:0], size)
+		for {
+			more := c.advance(&q.all, size, func(m *message) { part = append(part, look(m)) })
 			q.unlock()
 			for _, v := range part {
 				if !yield(v) {
@@ -89,8 +84,32 @@ func scan[T any](q *core, partSize int, look func(*message) T) iter.Seq[T] {
 				return
 			}
 			part = part[:0]
+			q.lockUpToDate()
 		}
 	}
+}
+
+// A cursor is a place in core.all that stays valid while the queue is unlocked.
+type cursor struct {
+	next moment
+	end  moment // when the cursor was made
+}
+
+// advance passes up to n messages, and visits those that are older than the cursor. It reports
+// whether there are more.
+func (c *cursor) advance(all *timeline[*message], n int, visit func(*message)) (more bool) {
+	for m := range all.from(c.next) {
+		isOld := m.stored.number <= c.end.number
+		if n == 0 {
+			c.next = m.stored
+			return isOld || m.stored.before(c.end) // a new dead letter can be among old messages
+		}
+		n--
+		if isOld {
+			visit(m)
+		}
+	}
+	return false
 }
 
 // Browse returns the messages of q without receiving them, in the order of [Queue.Peek]. It needs
@@ -101,7 +120,7 @@ func scan[T any](q *core, partSize int, look func(*message) T) iter.Seq[T] {
 // before the loop gets it.
 func Browse(q AnyQueue) iter.Seq[Summary] {
 	c := coreOrClosed(q)
-	return scan(c, 64, c.summary)
+	return scan(c, browsePart, c.summary)
 }
 
 // A Summary is a message as [Browse] has found it. Its fields are those of a [MessageState] that
@@ -154,11 +173,15 @@ func (s Summary) Attribute(name string) (Attribute, bool) {
 	return Attribute{}, false
 }
 
-// Attributes returns the attributes with their names, in no particular order.
+// Attributes returns the attributes with their names, in no particular order. It copies nothing, so
+// it leaves out each BinaryValue. Use [Summary.Attribute] to get one.
 func (s Summary) Attributes() iter.Seq2[string, Attribute] {
 	attrs := s.attributes
 	return func(yield func(string, Attribute) bool) {
 		for _, a := range attrs {
+			if a.binary {
+				a.binary, a.value = false, ""
+			}
 			if !yield(a.name, a.unpack()) {
 				return
 			}

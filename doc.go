@@ -3,7 +3,7 @@
 //
 // Use it in a service that needs a queue, or in tests of code that uses SQS. To test code
 // that uses the AWS SDK, use package awssqs/awssqstest. A queue cannot be shared by several
-// machines, or be larger than memory. For that, use Amazon SQS through package awssqs.
+// machines. For that, use Amazon SQS through package awssqs.
 //
 // A [Queue] is a standard queue, and a [FIFOQueue] is a FIFO queue:
 //
@@ -40,8 +40,14 @@
 // To send, receive or delete a message takes O(log n) time with n messages in the queue. A
 // queue has no goroutines. It has a timer only while a call waits or a redrive runs.
 //
-// Messages are lost when the process ends. Package durable keeps them in a file. A queue
-// grows until memory is full, unless it has a [Limit].
+// Messages are lost when the process ends. Package durable keeps them in a file, and can
+// leave their bodies there until they are needed. A queue grows until memory is full, unless
+// it has a [Limit].
+//
+// # Looking at a queue
+//
+// [Queue.Stats] counts the messages, [Queue.Peek] copies the first ones, and [Browse] walks
+// through all of them. [Queue.Explain] says why a receive would return nothing.
 //
 // # Errors
 //

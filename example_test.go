@@ -218,3 +218,30 @@ func ExampleManualClock() {
 	// received: 0
 	// received: 1
 }
+
+// Browse finds the dead letters with a certain error, and RedriveMessages sends them back.
+func ExampleBrowse() {
+	ctx := context.Background()
+	dead, _ := memsqs.NewQueue(memsqs.Config{Name: "orders-dead"})
+	q, _ := memsqs.NewQueue(memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 1})
+	for i, reason := range []string{"no such product", "timeout"} {
+		q.Send(ctx, memsqs.SendInput{Body: fmt.Sprint("order ", i)})
+		msgs, _ := q.Receive(ctx, memsqs.ReceiveInput{})
+		q.ChangeVisibilityBatch(ctx, []memsqs.VisibilityChange{
+			{ReceiptHandle: msgs[0].ReceiptHandle, Failure: memsqs.Failure{Error: reason}},
+		})
+		q.Receive(ctx, memsqs.ReceiveInput{}) // moves the message to the dead-letter queue
+	}
+
+	var chosen []string
+	for m := range memsqs.Browse(dead) {
+		if m.Failure.Error == "timeout" {
+			chosen = append(chosen, m.ReceiptHandle())
+		}
+	}
+	if err := memsqs.RedriveMessages(ctx, dead, nil, chosen); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(q.Peek(1)[0].Body)
+	// Output: order 1
+}

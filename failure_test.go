@@ -75,3 +75,18 @@ func TestFailureIsShortText(t *testing.T) {
 		require.Equal(t, want, q.Peek(1)[0].Failure.Error)
 	}
 }
+
+func TestProgressOfDeadLetter(t *testing.T) {
+	onDeadLetterPair(t, memsqs.Config{}, memsqs.Config{Retention: time.Hour}, func(t *testing.T, q, dead queue) {
+		send(t, q, "a")
+		old := receiveOne(t, q)
+		time.Sleep(time.Minute)
+		receiveNone(t, q)
+		receives, retention, err := memsqs.Progress(dead, receiveOne(t, dead).ReceiptHandle)
+		require.NoError(t, err)
+		require.Equal(t, 1, receives)
+		require.Equal(t, map[bool]time.Duration{false: 59 * time.Minute, true: time.Hour}[q.FIFO()], retention)
+		_, _, err = memsqs.Progress(q, old.ReceiptHandle)
+		require.ErrorIs(t, err, memsqs.ErrMessageGone)
+	})
+}

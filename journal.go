@@ -147,13 +147,15 @@ func (q *core) write(c Change) {
 	q.change = c // so that c needs no memory of its own
 	whole, err := q.withBody(&q.change)
 	if err != nil {
-		q.close(err)
-		return
+		q.close(err) // the store must still hear of c, because another queue may get the message
 	}
 	for _, j := range q.config().Journals {
 		change := &q.change
 		if needsBodies(j) {
 			change = whole
+		}
+		if change == nil {
+			continue
 		}
 		if err := j.Write(change); err != nil {
 			q.close(err)

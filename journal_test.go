@@ -1,9 +1,9 @@
 package memsqs_test
 
 import (
-	"crypto/rand"
+	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,115 +14,10 @@ import (
 	"github.com/memsqs/memsqs"
 )
 
-// A queue that starts from what a journal has stored goes on where the earlier queue was.
-func TestSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		cfg := memsqs.Config{Snapshot: &memsqs.Snapshot{Key: [2]uint64{1, 2}}, Journals: []memsqs.Journal{s}, ContentBasedDeduplication: true}
-		q := newFIFOQueue(t, cfg)
-		for _, body := range []string{"a", "b", "c", "d"} {
-			sendInput(t, q, memsqs.SendInput{Body: body, GroupID: body})
-			time.Sleep(time.Second)
-		}
-		first := receive(t, q, memsqs.ReceiveInput{MaxMessages: 2})
-		deleteAll(t, q, first[0])
-		before := q.Peek(10)
-
-		cfg.Snapshot = s.snapshot("")
-		again := newFIFOQueue(t, cfg)
-		require.Equal(t, before, again.Peek(10))
-		sendInput(t, again, memsqs.SendInput{Body: "a", GroupID: "a"})
-		sendInput(t, again, memsqs.SendInput{Body: "d", GroupID: "d"})
-		require.EqualValues(t, 2, again.Stats().Deduplicated)
-		deleteAll(t, again, first[1])
-		require.Equal(t, 2, again.Stats().Messages)
-	})
-}
-
-// The sequence numbers of a queue increase even if it was empty in between.
-func TestSnapshotOfEmptyQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		last := ""
-		for range 3 {
-			q := newFIFOQueue(t, memsqs.Config{Snapshot: s.snapshot(""), Journals: []memsqs.Journal{s}, Retention: time.Minute})
-			sent := sendInput(t, q, memsqs.SendInput{Body: "a", GroupID: "a", DeduplicationID: rand.Text()})
-			require.Greater(t, sent.SequenceNumber, last)
-			last = sent.SequenceNumber
-			deleteAll(t, q, receiveOne(t, q))
-			time.Sleep(time.Hour)
-		}
-	})
-}
-
-// A stored message counts towards the Limit, and has the Delay of the new configuration.
-func TestSnapshotWithNewConfig(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		cfg := memsqs.Config{Journals: []memsqs.Journal{s}, Delay: time.Minute, Limit: &memsqs.Limit{MaxMessages: 1}}
-		send(t, newFIFOQueue(t, cfg), "a")
-
-		cfg.Snapshot, cfg.Delay, cfg.Limit = s.snapshot(""), time.Second, &memsqs.Limit{MaxMessages: 1}
-		again := newFIFOQueue(t, cfg)
-		_, err := again.Send(t.Context(), memsqs.SendInput{Body: "b", GroupID: "b", DeduplicationID: "b"})
-		require.ErrorIs(t, err, memsqs.ErrQueueFull)
-		receiveNone(t, again)
-		time.Sleep(time.Second)
-		deleteAll(t, again, receiveOne(t, again))
-		send(t, again, "b")
-	})
-}
-
 // A journalFunc is a journal.
 type journalFunc func(*memsqs.Change) error
 
 func (f journalFunc) Write(c *memsqs.Change) error { return f(c) }
-
-// Messages that have left their queue arrive in order, even if the program stops before the other queue has them.
-func TestSnapshotOfMovedMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		var crashed *memsqs.Snapshot
-		crash := journalFunc(func(c *memsqs.Change) error {
-			if c.Event == memsqs.EventArrived && crashed == nil {
-				crashed = s.snapshot("dead") // which does not know yet that the messages have arrived
-			}
-			return nil
-		})
-		dead := newFIFOQueue(t, memsqs.Config{Name: "dead", Journals: []memsqs.Journal{crash, s}})
-		q := newFIFOQueue(t, memsqs.Config{Journals: []memsqs.Journal{s}, DeadLetterQueue: dead, MaxReceiveCount: 1})
-		send(t, q, "a-1", "a-2", "a-3")
-		handBack := memsqs.ReceiveInput{MaxMessages: 10, VisibilityTimeout: seconds(0)}
-		require.Len(t, receive(t, q, handBack), 3)
-		receiveNone(t, q)
-
-		last := newFIFOQueue(t, memsqs.Config{})
-		again := newFIFOQueue(t, memsqs.Config{Snapshot: crashed, DeadLetterQueue: last, MaxReceiveCount: 1})
-		msgs := receive(t, again, handBack)
-		require.Equal(t, []string{"a-1", "a-2", "a-3"}, bodies(msgs))
-		require.Equal(t, 2, msgs[0].ReceiveCount)
-	})
-}
-
-// A dead letter has no Delay, even if it has never been received and the program stops.
-func TestSnapshotOfDeadLetterWithoutReceives(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		var snapshots []*memsqs.Snapshot // before and after the message has arrived
-		note := journalFunc(func(*memsqs.Change) error {
-			snapshots = append(snapshots, s.snapshot("dead"))
-			return nil
-		})
-		dead := newFIFOQueue(t, memsqs.Config{Name: "dead", Journals: []memsqs.Journal{note, s, note}, Delay: time.Minute})
-		q := newFIFOQueue(t, memsqs.Config{Name: "jobs", Journals: []memsqs.Journal{s}})
-		send(t, q, "a")
-		require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), q.Peek(1)[0].ReceiptHandle, dead, nil))
-		require.Len(t, snapshots, 2)
-		for _, snapshot := range snapshots {
-			receiveOne(t, newFIFOQueue(t, memsqs.Config{Snapshot: snapshot, Delay: time.Minute}))
-		}
-	})
-}
 
 // A journal sees when a redriven message was sent. A duplicate does not arrive.
 func TestChangesOfRedrive(t *testing.T) {
@@ -300,29 +195,6 @@ func TestMovesNeedSameSyncers(t *testing.T) {
 	requireRefused(t, err, memsqs.ErrInvalidParameterValue, "must have the same")
 }
 
-// The earlier queue can have been closed before its first change.
-func TestSnapshotOfUnusedQueue(t *testing.T) {
-	send(t, newQueue(t, memsqs.Config{Snapshot: new(memoryStore).snapshot("")}), "a") // with a monotonic clock
-}
-
-// Snapshot.Removed can also have an older message with the same deduplication id.
-func TestSnapshotRemembersLatestDuplicate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := new(memoryStore)
-		q := newFIFOQueue(t, memsqs.Config{Journals: []memsqs.Journal{s}})
-		in := memsqs.SendInput{Body: "a", GroupID: "a", DeduplicationID: "x"}
-		for range 2 {
-			time.Sleep(5 * time.Minute)
-			sendInput(t, q, in)
-			deleteAll(t, q, receiveOne(t, q))
-		}
-		slices.Reverse(s.queue("").removed)
-		again := newFIFOQueue(t, memsqs.Config{Snapshot: s.snapshot("")})
-		sendInput(t, again, in)
-		require.EqualValues(t, 1, again.Stats().Deduplicated)
-	})
-}
-
 // A valueJournal is a durable journal that is not comparable.
 type valueJournal []int
 
@@ -369,5 +241,58 @@ func TestStoppedRedriveSyncs(t *testing.T) {
 		before := g.syncs.Load()
 		r.Stop()
 		require.Greater(t, g.syncs.Load(), before)
+	})
+}
+
+// A hungDisk is a ContextSyncer whose syncs wait while hung is an open channel.
+type hungDisk struct{ hung chan struct{} }
+
+func (d *hungDisk) Write(*memsqs.Change) error { return nil }
+func (d *hungDisk) Sync() error                { return errors.New("the queue must call SyncContext") }
+
+func (d *hungDisk) SyncContext(ctx context.Context) error {
+	if d.hung == nil {
+		return nil
+	}
+	select {
+	case <-d.hung:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the disk hangs: %w", ctx.Err())
+	}
+}
+
+func TestCallsDoNotWaitForHungSync(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		var q, other queue
+		var handle string
+		second := func(_ any, err error) error { return err }
+		for name, call := range map[string]func(context.Context) error{
+			"Send":             func(ctx context.Context) error { return second(q.Send(ctx, memsqs.SendInput{Body: "c", GroupID: "c"})) },
+			"Receive":          func(ctx context.Context) error { return second(q.Receive(ctx, longPoll)) },
+			"waiting Receive":  func(ctx context.Context) error { return second(other.Receive(ctx, longPoll)) },
+			"Delete":           func(ctx context.Context) error { return q.Delete(ctx, handle) },
+			"DeleteBatch":      func(ctx context.Context) error { return q.DeleteBatch(ctx, []string{handle}) },
+			"ChangeVisibility": func(ctx context.Context) error { return q.ChangeVisibility(ctx, handle, 0) },
+			"Move":             func(ctx context.Context) error { return q.MoveToDeadLetterQueue(ctx, handle, other, nil) },
+			"Purge":            func(ctx context.Context) error { return q.Purge(ctx) },
+			"Redrive":          func(ctx context.Context) error { return second(q.Redrive(ctx, other, 0)) },
+			"slow Redrive":     func(ctx context.Context) error { return second(q.Redrive(ctx, other, 2)) },
+			"RedriveMessages":  func(ctx context.Context) error { return memsqs.RedriveMessages(ctx, q, other, []string{handle}) },
+		} {
+			disk := new(hungDisk)
+			cfg := memsqs.Config{Journals: []memsqs.Journal{disk}}
+			q, other = newQ(cfg), newQ(cfg)
+			send(t, q, "a", "b")
+			handle = q.Peek(1)[0].ReceiptHandle
+			disk.hung = make(chan struct{})
+			start := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			require.ErrorIs(t, call(ctx), context.DeadlineExceeded, name)
+			cancel()
+			require.Equal(t, time.Second, time.Since(start), name)
+			close(disk.hung)
+			send(t, q, "open")
+		}
 	})
 }

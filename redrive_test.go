@@ -422,3 +422,68 @@ func TestSourceDisappearsDuringRedrive(t *testing.T) {
 		require.Equal(t, 1, source.Stats().Messages)
 	})
 }
+
+func TestRedriveMessages(t *testing.T) {
+	onDeadLetterPair(t, memsqs.Config{}, memsqs.Config{}, func(t *testing.T, q, dead queue) {
+		a := memsqs.Attribute{DataType: "String", StringValue: "x"}
+		send(t, q, "busy", "g-stays", "g-chosen")
+		for _, m := range receiveAll(t, q, "busy", "g-stays", "g-chosen") {
+			require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), m.ReceiptHandle, nil, map[string]memsqs.Attribute{"kind": a, "reason": a}))
+		}
+		send(t, dead, "stranger")
+		receiveNext(t, dead, "busy")
+		var h []string
+		for s := range memsqs.Browse(dead) {
+			h = append(h, s.ReceiptHandle())
+		}
+		err := memsqs.RedriveMessages(t.Context(), dead, nil, []string{h[0], h[2], h[2], h[3], "garbage"}, "reason")
+		requireFailed(t, err, map[int]error{0: memsqs.ErrInvalidParameterValue, 2: memsqs.ErrMessageGone, 3: memsqs.ErrNoSource, 4: memsqs.ErrReceiptHandleIsInvalid})
+		m := receiveAll(t, q, "g-chosen")[0]
+		require.Equal(t, 1, m.ReceiveCount)
+		require.Equal(t, map[string]memsqs.Attribute{"kind": a}, m.Attributes)
+
+		requireRefused(t, memsqs.RedriveMessages(t.Context(), dead, dead, h), memsqs.ErrInvalidParameterValue, "itself")
+		require.NoError(t, memsqs.RedriveMessages(t.Context(), dead, q, h[3:]))
+		receiveAll(t, q, "stranger")
+		q.Close()
+		requireFailed(t, memsqs.RedriveMessages(t.Context(), dead, nil, h[1:2]), map[int]error{0: memsqs.ErrClosed})
+		require.Equal(t, []string{"busy", "g-stays"}, contents(dead))
+	})
+}
+
+// Rule 16.18.
+func TestMoveTaskWaitsForMessagesInFlight(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		q, target := newQ(memsqs.Config{}), newQ(memsqs.Config{})
+		send(t, q, "returns", "deleted", "visible")
+		held := receiveNext(t, q, "returns", "deleted")
+		start := time.Now()
+		r, err := memsqs.StartMoveTask(t.Context(), q, target, 0)
+		require.NoError(t, err)
+		deleteAll(t, q, held[1])
+		send(t, q, "later")
+		<-r.Done()
+		require.NoError(t, r.Err())
+		require.Equal(t, 30*time.Second, time.Since(start))
+		require.Equal(t, []string{"visible", "returns"}, contents(target))
+	})
+}
+
+func TestMoveTaskEndsAtMessageWithoutSource(t *testing.T) {
+	onDeadLetterPair(t, memsqs.Config{}, memsqs.Config{}, func(t *testing.T, q, dead queue) {
+		for _, body := range []string{"a", "b"} {
+			send(t, q, body)
+			require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), receiveOne(t, q).ReceiptHandle, nil, nil))
+			send(t, dead, "stranger")
+		}
+		for _, want := range []error{memsqs.ErrNoSource, memsqs.ErrClosed} {
+			r, err := memsqs.StartMoveTask(t.Context(), dead, nil, 0)
+			require.NoError(t, err)
+			<-r.Done()
+			require.ErrorIs(t, r.Err(), want)
+			require.Equal(t, []string{"a"}, contents(q))
+			deleteAll(t, dead, receiveOne(t, dead))
+			q.Close()
+		}
+	})
+}

@@ -155,6 +155,9 @@ func (r *Redrive) move(most int) (more bool, err error) {
 		}
 	}
 	for i, m := range batch {
+		if err := q.Err(); err != nil { // of a journal
+			return false, err
+		}
 		q.redrive(m, targets[i], &r.moved, nil)
 	}
 	r.due += int64(len(batch)) * int64(r.interval)

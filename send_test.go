@@ -425,3 +425,13 @@ func isNumber(s string) bool {
 	number.Abs(number)
 	return number.Cmp(smallest) >= 0 && number.Cmp(largest) <= 0
 }
+
+func TestSendErrorsSayWhatToDo(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		q := newQ(memsqs.Config{})
+		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "\x1f\x8b", GroupID: "g"})
+		requireRefused(t, err, memsqs.ErrInvalidMessageContents, "base64", "Binary attribute")
+		_, err = q.Send(t.Context(), memsqs.SendInput{Body: "a", GroupID: "g", Delay: new(72 * time.Hour)})
+		requireRefused(t, err, memsqs.ErrInvalidParameterValue, "72h", "outbox")
+	})
+}

@@ -32,6 +32,7 @@ type Snapshot struct {
 	Removed iter.Seq[Record]
 
 	// Expired is how many expired messages the store has left out of Messages. They count in [Stats].
+	// The queue reads it after Messages, which can set it.
 	Expired int
 
 	// StoreBody is for a store that keeps bodies outside of memory. It can be nil. The queue calls it
@@ -58,7 +59,6 @@ func (q *core) restore(s *Snapshot) {
 	}
 	q.findQueue, q.storeBody = s.Queue, s.StoreBody
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
-	q.totals.Expired = uint64(max(0, s.Expired))
 	var ids []restoredID
 	if s.Removed != nil && q.fifo {
 		for r := range s.Removed {
@@ -72,6 +72,7 @@ func (q *core) restore(s *Snapshot) {
 		}
 	}
 	q.restoreIDs(ids)
+	q.totals.Expired = uint64(max(0, s.Expired))
 }
 
 // restoreMessage puts a stored message into the queue, or into its inbox. q.mu must be held.
@@ -85,7 +86,7 @@ func (q *core) restoreMessage(r *Record) {
 		} else if !q.fifo {
 			t.age = max(0, q.showTime(q.epoch+q.now).Sub(r.SentAt))
 		}
-		q.inbox.transfers = append(q.inbox.transfers, t)
+		q.inbox.put(t)
 		return
 	}
 	m.stored = moment{int64(r.Position.Stored), r.Position.Number}
@@ -111,7 +112,7 @@ func (q *core) restoreMessage(r *Record) {
 // message returns the message of r, which is in no queue yet.
 func (r *Record) message() *message {
 	m := &message{
-		ids: r.ID + idSeparator + r.DeduplicationID, body: r.Body,
+		ids: r.ID, body: r.Body,
 		sentAt: r.SentAt.UnixNano(), receives: uint32(r.ReceiveCount), receivedAt: int64(r.Position.Received),
 		retrying: r.Retrying, interrupted: r.Interrupted,
 	}
@@ -127,6 +128,7 @@ func (r *Record) message() *message {
 	for name, a := range r.Attributes {
 		m.extra.attributes = append(m.extra.attributes, packAttribute(name, a))
 	}
+	m.setDedupID(r.DeduplicationID)
 	m.setStoredBody(r.StoredBody)
 	if r.Failure != (Failure{}) {
 		m.needExtra().failure = new(r.Failure)

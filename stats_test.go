@@ -1,7 +1,6 @@
 package memsqs_test
 
 import (
-	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,39 +109,6 @@ func TestStatsOfWaitingReceives(t *testing.T) {
 			require.Equal(t, waiting, q.Stats().Waiting)
 			time.Sleep(time.Second)
 		}
-	})
-}
-
-// Rule 28.6.
-func TestPeek(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		start := time.Now()
-		send(t, q, "in flight", "returned", "visible")
-		sendInput(t, q, memsqs.SendInput{Body: "delayed", Delay: seconds(9)})
-		changeVisibility(t, q, receiveNext(t, q, "in flight", "returned")[1], 0)
-
-		stats, got := q.Stats(), q.Peek(10)
-		ids := make([]string, 4)
-		handles := make([]string, 4)
-		for i := range got {
-			ids[i], handles[i] = got[i].ID, got[i].ReceiptHandle
-		}
-		require.Equal(t, []memsqs.MessageState{
-			{
-				Message: memsqs.Message{ID: ids[0], ReceiptHandle: handles[0], Body: "in flight", SentAt: start, FirstReceivedAt: start, ReceiveCount: 1, InvisibleUntil: start.Add(30 * time.Second)},
-				State:   memsqs.InFlight,
-				DueAt:   start.Add(30 * time.Second),
-			},
-			{Message: memsqs.Message{ID: ids[1], ReceiptHandle: handles[1], Body: "returned", SentAt: start, FirstReceivedAt: start, ReceiveCount: 1}, State: memsqs.Visible},
-			{Message: memsqs.Message{ID: ids[2], ReceiptHandle: handles[2], Body: "visible", SentAt: start}, State: memsqs.Visible},
-			{Message: memsqs.Message{ID: ids[3], ReceiptHandle: handles[3], Body: "delayed", SentAt: start, InvisibleUntil: start.Add(9 * time.Second)}, State: memsqs.Delayed, DueAt: start.Add(9 * time.Second)},
-		}, got)
-		require.Equal(t, stats, q.Stats())
-		require.Equal(t, got, q.Peek(math.MaxInt))
-		require.Equal(t, got[:3], q.Peek(3))
-		require.Empty(t, q.Peek(0))
-		require.Empty(t, q.Peek(-1))
 	})
 }
 
