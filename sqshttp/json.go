@@ -48,6 +48,9 @@ func (c *call) decodeJSON(in any) error {
 	if err := query.CountJSON(c.body); err != nil {
 		return err
 	}
+	if len(c.body) > 2<<20 && !utf8.Valid(c.body) { // markInvalid can double the size
+		return serialization.errorf("The body of the request is not UTF-8.")
+	}
 	err := json.Unmarshal(markInvalid(c.body), in)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		got, _, _ := strings.Cut(e.Value, " ")

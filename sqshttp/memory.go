@@ -37,12 +37,13 @@ type heapMeter struct {
 	mu       sync.Mutex // guards the fields below
 	cycle    uint64     // of the latest collection
 	admitted int64
+	reserved int64 // by calls that have not allocated the bytes yet
 
 	collecting sync.Mutex // is held during a collection, and guards nextGC
 	nextGC     time.Time
 }
 
-// admit reports whether size more bytes fit, and if so counts them. If they would not even have
+// admit reports whether size more bytes fit, and if so reserves them. If they would not even have
 // fitted at the latest collection, the heap is full.
 func (h *heapMeter) admit(size, limit int64) (fits, full bool) {
 	h.mu.Lock()
@@ -51,10 +52,18 @@ func (h *heapMeter) admit(size, limit int64) (fits, full bool) {
 	if cycle != h.cycle {
 		h.cycle, h.admitted = cycle, 0
 	}
-	if fits = live+h.admitted+size <= limit; fits {
-		h.admitted += size
+	if fits = live+h.admitted+h.reserved+size <= limit; fits {
+		h.reserved += size
 	}
 	return fits, live+size > limit-limit/64 // the margin saves a collection for each last message
+}
+
+// allocated says that reserved bytes are in the heap, where the next collection finds them.
+func (h *heapMeter) allocated(size int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reserved -= int64(size)
+	h.admitted += int64(size)
 }
 
 // heapSize returns the size of the objects that the latest garbage collection has found in use,
@@ -67,6 +76,15 @@ func heapSize() (bytes int64, cycle uint64) {
 
 // checkMemory refuses a call unless the heap has room for size more bytes. s.mu must not be held.
 func (s *Server) checkMemory(size int) error {
+	err := s.reserve(size)
+	if err == nil {
+		s.heap.allocated(size)
+	}
+	return err
+}
+
+// reserve is checkMemory for bytes that the caller allocates later. It then calls s.heap.allocated.
+func (s *Server) reserve(size int) error {
 	h, limit := &s.heap, s.opts.MaxMemory
 	if limit == 0 {
 		return nil

@@ -60,11 +60,24 @@ func (c *call) doSNS(form *query.Form) (any, error) {
 	if err := c.Context().Err(); err != nil {
 		return nil, err
 	}
+	reserved := 0
+	defer func() { c.server.heap.allocated(reserved) }()
+	reserve := func(total int) error {
+		if limit := c.server.opts.MaxMemory; limit > 0 && int64(total) > limit {
+			return requestThrottled.errorf("The copies of the message need %d bytes, more than the server's memory limit. Raise the limit.", total)
+		}
+		err := c.server.reserve(total - reserved)
+		if err == nil {
+			reserved = total
+		}
+		return err
+	}
 	out, err := sns.Do(c.Context(), &service.Call{
 		Operation:   c.operation,
 		Region:      c.region,
 		Endpoint:    c.endpoint(),
 		TraceHeader: c.traceHeader(),
+		Reserve:     reserve,
 		Decode:      func(in any) error { return query.SNS.Decode(form, in) },
 	})
 	return out, injectedError(err)

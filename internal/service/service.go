@@ -46,6 +46,10 @@ type Call struct {
 
 	// Decode reads the parameters into a pointer to a struct. See query.Protocol.Decode.
 	Decode func(input any) error
+
+	// Reserve is Host.CheckMemory for a call that allocates much more than its request has. It
+	// keeps the room until the call ends. The total includes what the call has reserved before.
+	Reserve func(total int) error
 }
 
 // A Host is the part of a server that a Service can use. The service can hold its own locks while
