@@ -75,6 +75,42 @@ class Boto3(unittest.TestCase):
         self.assertEqual(sqs.list_queue_tags(QueueUrl=url)["Tags"], {"team": "blue"})
 
 
+class Topics(unittest.TestCase):
+    sns = boto3.client("sns", endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
+
+    def subscribe(self, topic, url, **attributes):
+        arn = sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+        self.sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=arn, Attributes=attributes)
+        return url
+
+    def test_topic_feeds_its_queues(self):
+        topic = self.sns.create_topic(Name="py-events")["TopicArn"]
+        wrapped = self.subscribe(topic, create("wrapped"))
+        raw = self.subscribe(topic, create("raw"), RawMessageDelivery="true", FilterPolicy='{"color": ["blue"]}')
+        body = "hello \U0001f426 <&>\r\n+%"
+        attributes = {
+            "color": {"DataType": "String", "StringValue": "blue"},
+            "image": {"DataType": "Binary", "BinaryValue": bytes(range(256))},
+        }
+        sent = self.sns.publish(TopicArn=topic, Message=body, Subject="news", MessageAttributes=attributes)
+        self.sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=[{"Id": "a", "Message": "plain"}])
+        first, second = [json.loads(m["Body"]) for m in receive(wrapped)]
+        self.assertEqual([first[k] for k in ("MessageId", "TopicArn", "Subject", "Message")], [sent["MessageId"], topic, "news", body])
+        self.assertEqual(second["Message"], "plain")
+        [got] = receive(raw, MessageAttributeNames=["All"])
+        self.assertEqual((got["Body"], got["MessageAttributes"]), (body, attributes))
+
+        self.sns.delete_topic(TopicArn=topic)
+        with self.assertRaises(self.sns.exceptions.NotFoundException):
+            self.sns.publish(TopicArn=topic, Message="late")
+
+    def test_other_services_say_what_is_served(self):
+        for service, operation in [("sns", "get_sms_attributes"), ("sts", "get_caller_identity"), ("s3", "list_buckets"), ("dynamodb", "list_tables"), ("lambda", "list_functions")]:
+            client = boto3.client(service, endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
+            with self.subTest(service), self.assertRaisesRegex(client.exceptions.ClientError, "It serves Amazon SQS"):
+                getattr(client, operation)()
+
+
 class Restart(unittest.TestCase):
     def start(self, folder):
         server = subprocess.Popen(

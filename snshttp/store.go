@@ -56,10 +56,11 @@ func (b *backend) restore(key string, text []byte) error {
 	return nil
 }
 
-// save replaces a text. A full server still accepts changes that do not make the text longer.
+// save replaces a text. A full server still accepts a shorter text, and a small one: consumers
+// subscribe their queue before they can empty it.
 func (b *backend) save(key, old, text string) error {
 	const expansion = 40 // of JSON in memory, for a filter policy that lists short values
-	if len(text) > len(old) {
+	if len(text) > max(len(old), 256) {
 		if err := b.host.CheckMemory(expansion * len(text)); err != nil {
 			return err
 		}

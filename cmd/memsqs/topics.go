@@ -107,9 +107,15 @@ func (t *topicCreator) subscribe(s *node) error {
 	attributes := make(map[string]string)
 	err := eachMember(s, func(m *node) error {
 		attributes[m.name] = asText(m.text)
-		var policy struct{ DeadLetterTargetArn string }
+		var policy struct {
+			DeadLetterTargetArn string
+			MaxReceiveCount     json.RawMessage
+		}
 		if m.name == "RedrivePolicy" && json.Unmarshal([]byte(attributes[m.name]), &policy) == nil {
 			attributes[m.name] = fmt.Sprintf(`{"deadLetterTargetArn":%q}`, t.queueARN(m, policy.DeadLetterTargetArn))
+		}
+		if policy.MaxReceiveCount != nil {
+			return errors.New("a RedrivePolicy with a maxReceiveCount belongs to the queue, not to its subscription")
 		}
 		return nil
 	})

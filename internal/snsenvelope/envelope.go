@@ -2,10 +2,10 @@
 package snsenvelope
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -66,9 +66,11 @@ func (n Notification) Body() string {
 	for name, a := range n.Attributes {
 		e.MessageAttributes[name] = attribute{a.DataType, cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString(a.BinaryValue))}
 	}
-	var b bytes.Buffer
+	var b strings.Builder
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false) // or a message full of markup would outgrow its queue
 	encoder.Encode(e)
-	return string(bytes.TrimSpace(b.Bytes()))
+	// JSON can contain these two characters as they are, but a queue cannot.
+	body := strings.ReplaceAll(b.String(), "\uFFFE", `\ufffe`)
+	return strings.TrimSpace(strings.ReplaceAll(body, "\uFFFF", `\uffff`))
 }

@@ -1,0 +1,49 @@
+package snshttp_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestRefusedMessages(t *testing.T) {
+	c := newTopic(t, "t")
+	c.subscribe("q")
+	largest := strings.Repeat("a", 256<<10-len("nStringv"))
+	for want, parameters := range map[string][]string{
+		"Empty message":                  message(""),
+		"UTF-8":                          message("\xff"),
+		"Message too long":               withAttribute(largest+"a", "n", "String", "v"),
+		"MessageGroupId":                 message("a", "MessageGroupId", "a b"),
+		"not valid for this topic":       message("a", "MessageDeduplicationId", "d"),
+		"failed to parse":                message("a", "MessageStructure", "json"),
+		"No default entry":               message(`{"default": {}, "sqs": "a"}`, "MessageStructure", "json"),
+		"'#x5E'":                         withAttribute("a", "n^", "String", "v"),
+		"successive":                     withAttribute("a", "n..n", "String", "v"),
+		"must not be null":               withAttribute("a", "n", "", "v"),
+		"invalid message attribute type": withAttribute("a", "n", "Text", "v"),
+		"non-empty":                      withAttribute("a", "n", "String", ""),
+		"must use field 'Binary'":        withAttribute("a", "n", "Binary", "v"),
+		"to number":                      withAttribute("a", "n", "Number", "NaN"),
+		"can only contain":               withAttribute("a", "n", "String", "\U0001F426"),
+	} {
+		c.refused(want, "Publish", parameters...)
+	}
+	for _, subject := range []string{"", "a\nb", strings.Repeat("\U0001F426", 51)} {
+		c.refused("Subject", "Publish", message("a", "Subject", subject)...)
+	}
+	c.call("Publish", append(withAttribute(largest, "n", "String", "v"), "Subject", strings.Repeat("ä", 100))...)
+	assert.Equal(t, 1, c.Queue("q").Stats().Messages)
+}
+
+func TestMessageStructure(t *testing.T) {
+	c := newTopic(t, "t")
+	c.subscribe("q")
+	c.subscribe("filtered", "FilterPolicyScope", "MessageBody", "FilterPolicy", `{"a": [1]}`)
+	for _, text := range []string{`{"default": "a", "sms": "x"}`, `{"default": "x", "sqs": "{\"a\":1}"}`, `{"default": 7, "sqs": {}}`} {
+		c.call("Publish", message(text, "MessageStructure", "json")...)
+	}
+	assert.Equal(t, []string{"a", `{"a":1}`, "7"}, c.bodies("q"))
+	assert.Equal(t, []string{`{"a":1}`}, c.bodies("filtered"))
+}

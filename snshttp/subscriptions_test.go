@@ -1,0 +1,76 @@
+package snshttp_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func redriveTo(queue string) string { return `{"deadLetterTargetArn": "` + queueARN + queue + `"}` }
+
+func TestSubscribeAgain(t *testing.T) {
+	c := newTopic(t, "t")
+	arn := c.subscribe("q", "FilterPolicy", `{"a": [1], "b": [2]}`)
+	assert.Equal(t, arn, c.subscribe("q"))
+	assert.Equal(t, arn, c.subscribe("q", "FilterPolicy", `{"b":[2],"a":[1]}`, "RawMessageDelivery", "TRUE"))
+	c.refused("different attributes", "Subscribe", to("q", "FilterPolicy", `{"a": [1]}`)...)
+	c.call("Unsubscribe", "SubscriptionArn", arn)
+	c.call("Unsubscribe", "SubscriptionArn", arn)
+	c.refused("404 NotFound", "GetSubscriptionAttributes", "SubscriptionArn", arn)
+}
+
+func TestRefusedSubscriptions(t *testing.T) {
+	c := newTopic(t, "t")
+	for want, parameters := range map[string][]string{
+		"protocol string: pigeon":    {"Protocol", "pigeon"},
+		"SQS endpoint ARN":           {"Protocol", "sqs", "Endpoint", "http://localhost/000000000000/q"},
+		"FIFO SQS Queues can not":    to("q.fifo"),
+		"Must be true or false":      to("q", "RawMessageDelivery", "1"),
+		"either MessageBody":         to("q", "FilterPolicyScope", "Body"),
+		"FilterPolicy: Empty arrays": to("q", "FilterPolicy", `{"a": []}`),
+		"nested filter policy":       to("q", "FilterPolicy", `{"a": {"b": [1]}}`),
+		"invalid arn":                to("q", "RedrivePolicy", `{"deadLetterTargetArn": "dead"}`),
+		"Unknown attribute Raw":      to("q", "Raw", "true"),
+	} {
+		c.refused(want, "Subscribe", parameters...)
+	}
+	c = c.topic("t.fifo")
+	c.refused("must use a FIFO queue", "Subscribe", to("q.fifo", "RedrivePolicy", redriveTo("dead"))...)
+	c.refused("must use a standard queue", "Subscribe", to("q", "RedrivePolicy", redriveTo("dead.fifo"))...)
+	c.refused("Invalid token", "ConfirmSubscription", "Token", "x")
+	assert.Empty(t, c.call("ListSubscriptions")["SubscriptionArn"])
+}
+
+func TestChangedSubscriptionAppliesAtOnce(t *testing.T) {
+	c := newTopic(t, "t")
+	arn := c.subscribe("q", "FilterPolicyScope", "MessageBody")
+	set := func(name, value string) []string {
+		return []string{"SubscriptionArn", arn, "AttributeName", name, "AttributeValue", value}
+	}
+	c.call("SetSubscriptionAttributes", set("FilterPolicy", `{"a": {"b": [1]}}`)...)
+	c.refused("nested", "SetSubscriptionAttributes", set("FilterPolicyScope", "MessageAttributes")...)
+	c.call("PublishBatch", batch(message(`{"a": {"b": 1}}`), message("dropped"))...)
+	c.call("SetSubscriptionAttributes", set("FilterPolicy", "{}")...)
+	c.call("Publish", message("kept")...)
+	assert.Equal(t, []string{`{"a": {"b": 1}}`, "kept"}, c.bodies("q"))
+	assert.NotContains(t, c.call("GetSubscriptionAttributes", "SubscriptionArn", arn).get("key"), "FilterPolicy")
+}
+
+func TestQuotasOfATopic(t *testing.T) {
+	c := newTopic(t, "t")
+	fifo := c.topic("t.fifo")
+	filter := []string{"FilterPolicy", `{"a": [1]}`}
+	for i := range 200 {
+		c.subscribe(fmt.Sprint(i), filter...)
+		fifo.subscribe(fmt.Sprint(i / 2))
+	}
+	fifo.refused("SubscriptionLimitExceeded", "Subscribe", to("more")...)
+	c.refused("FilterPolicyLimitExceeded", "Subscribe", to("more", filter...)...)
+	c.subscribe("0", filter...)
+	c.subscribe("more")
+	c.call("Publish", withAttribute("m", "a", "Number", "1")...)
+	for _, q := range c.Queues() {
+		assert.Equal(t, 1, q.Stats().Messages)
+	}
+}
