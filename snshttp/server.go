@@ -1,7 +1,7 @@
 // Package snshttp serves the part of Amazon SNS that leads to SQS: topics whose subscribers are
 // queues. Use it to develop and test programs that use the SNS client of an AWS SDK.
 //
-// [Serve] adds topics to a server of package sqshttp. That server then answers the clients of both
+// [Serve] adds topics to a server of package sqshttp. The server then answers the clients of both
 // services, on its address or in a [testing/synctest] bubble. Its options, its store, its failures
 // on demand and its Reset apply to topics too.
 //
