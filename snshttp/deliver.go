@@ -53,7 +53,7 @@ func (c *call) route(t *topic, all []*publication) ([]delivery, error) {
 				size += overhead + envelopeSize()
 			}
 		}
-		if err := c.host.CheckMemory(size); err != nil {
+		if err := c.Reserve(size); err != nil {
 			return nil, err
 		}
 		for _, i := range selected {

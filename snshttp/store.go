@@ -56,24 +56,21 @@ func (b *backend) restore(key string, text []byte) error {
 	return nil
 }
 
-// save replaces a text. A full server still accepts a shorter text, and a small one: consumers
-// subscribe their queue before they can empty it.
-func (b *backend) save(key, old, text string) error {
+// checkRoom refuses to replace a text if the server has no room. A full server still accepts a
+// shorter text, and a small one: consumers subscribe their queue before they can empty it.
+func (b *backend) checkRoom(old, text string) error {
 	const expansion = 40 // of JSON in memory, for a filter policy that lists short values
-	if len(text) > max(len(old), 256) {
-		if err := b.host.CheckMemory(expansion * len(text)); err != nil {
-			return err
-		}
+	if len(text) <= max(len(old), 256) {
+		return nil
 	}
-	return b.host.Save(key, text)
+	return b.host.CheckMemory(expansion * len(text))
 }
 
 func (b *backend) putTopic(t *topic) error {
-	var old string
-	if t := b.topics[t.name]; t != nil {
-		old = toJSON(t)
+	if err := b.checkRoom(toJSON(b.topics[t.name]), toJSON(t)); err != nil {
+		return err
 	}
-	if err := b.save(t.name, old, toJSON(t)); err != nil {
+	if err := b.host.Save(t.name, toJSON(t)); err != nil {
 		return err
 	}
 	b.topics[t.name] = t
@@ -94,11 +91,10 @@ func (b *backend) removeTopic(t *topic) (err error) {
 }
 
 func (b *backend) putSubscription(s *subscription) error {
-	old := b.subscription(s.name())
-	if err := b.save(s.name(), toJSON(old), toJSON(s)); err != nil {
+	if err := b.host.Save(s.name(), toJSON(s)); err != nil {
 		return err
 	}
-	if old != nil {
+	if old := b.subscription(s.name()); old != nil {
 		b.unlink(old)
 	}
 	b.link(s)

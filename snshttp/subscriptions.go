@@ -213,12 +213,13 @@ func (c *call) setSubscriptionAttributes(in *setAttributeInput) (any, error) {
 
 // configureSubscription sets attributes in a copy of a subscription. c.mu must be held.
 func (c *call) configureSubscription(s *subscription, changes settings) (err error) {
+	old := *s
 	s.Settings, err = s.Settings.with(changes, func(name, value string) (string, error) {
 		switch name {
 		case "RawMessageDelivery":
 			return c.oneOf(name, value, "true", "false")
-		case "FilterPolicy":
-			return value, nil
+		case "FilterPolicy": // before checkRoom, whose error would make the client try again
+			return value, c.checkLength(name, value, maxSize)
 		case "FilterPolicyScope":
 			if value != "MessageBody" && value != "MessageAttributes" {
 				return "", c.invalidAttribute("%s: Invalid value [%.100s]. Please use either MessageBody or MessageAttributes", name, value)
@@ -236,7 +237,9 @@ func (c *call) configureSubscription(s *subscription, changes settings) (err err
 	if err != nil {
 		return err
 	}
-	hadFilter := s.filter != nil
+	if err := c.checkRoom(toJSON(old.Settings), toJSON(s.Settings)); err != nil {
+		return err
+	}
 	if err := s.parse(); err != nil {
 		return c.invalidAttribute("FilterPolicy: %v", err)
 	}
@@ -251,7 +254,7 @@ func (c *call) configureSubscription(s *subscription, changes settings) (err err
 		delete(s.Settings, "FilterPolicy")
 	case s.filter.Nested && !s.filtersBody():
 		return c.invalidAttribute("Filter policy scope MessageAttributes does not support nested filter policy")
-	case !hadFilter && (c.filters >= maxFilters || countFilters(c.topics[s.topic].subscriptions...) >= maxTopicFilters):
+	case old.filter == nil && (c.filters >= maxFilters || countFilters(c.topics[s.topic].subscriptions...) >= maxTopicFilters):
 		return filterPolicyLimitExceeded.errorf("A topic can have at most %d filter policies, and all topics %d.", maxTopicFilters, maxFilters)
 	}
 	return nil

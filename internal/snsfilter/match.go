@@ -50,7 +50,7 @@ func Attributes(attributes map[string]memsqs.Attribute) Input {
 
 // Match reports whether the policy selects a message.
 func (p *Policy) Match(in Input) bool {
-	return in.problem == "" && slices.ContainsFunc(p.rules.alternatives, func(all []condition) bool {
+	return in.problem == "" && slices.ContainsFunc(p.rules.alternatives, func(all []*condition) bool {
 		return check(all, 0, in.fields).condition == nil
 	})
 }
@@ -80,7 +80,7 @@ type mismatch struct {
 
 // check checks a value of a message against conditions. The first n bytes of their keys have led
 // to the value; n includes the next dot.
-func check(conditions []condition, n int, value any) mismatch {
+func check(conditions []*condition, n int, value any) mismatch {
 	if elements, _ := value.([]any); len(elements) > 0 { // one element must meet all conditions
 		var m mismatch
 		for _, element := range elements {
@@ -96,8 +96,8 @@ func check(conditions []condition, n int, value any) mismatch {
 	object, isObject := value.(map[string]any)
 	_, isArray := value.([]any)
 	var names []string
-	byName := make(map[string][]condition)
-	for i, c := range conditions {
+	byName := make(map[string][]*condition)
+	for _, c := range conditions {
 		if name, ok := c.fieldIn(object, n); ok {
 			if byName[name] == nil {
 				names = append(names, name)
@@ -110,7 +110,7 @@ func check(conditions []condition, n int, value any) mismatch {
 			leaf = missing{}
 		}
 		if !matchesOne(c.patterns, leaf) {
-			return mismatch{&conditions[i], leaf}
+			return mismatch{c, leaf}
 		}
 	}
 	for _, name := range names {

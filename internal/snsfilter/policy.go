@@ -30,7 +30,7 @@ type Policy struct {
 // rules are a policy with each $or multiplied out. A message must meet all conditions of one
 // alternative.
 type rules struct {
-	alternatives [][]condition
+	alternatives [][]*condition
 	combinations int // as AWS counts them
 }
 
@@ -89,7 +89,7 @@ func (p *parser) object(path []string, object map[string]any) (rules, error) {
 	if len(object) == 0 {
 		return rules{}, errorf("Empty objects are not allowed")
 	}
-	all := rules{[][]condition{nil}, 1}
+	all := rules{[][]*condition{nil}, 1}
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		r, err := p.field(path, key, object[key])
 		if err != nil {
@@ -98,7 +98,7 @@ func (p *parser) object(path []string, object map[string]any) (rules, error) {
 		if all.combinations *= r.combinations; all.combinations > maxCombinations {
 			return rules{}, errTooComplex
 		}
-		var product [][]condition
+		var product [][]*condition
 		for _, a := range all.alternatives {
 			for _, b := range r.alternatives {
 				product = append(product, slices.Concat(a, b))
@@ -163,7 +163,7 @@ func (p *parser) condition(path []string, values []any) (rules, error) {
 	case combinations > maxCombinations:
 		return rules{}, errTooComplex
 	}
-	c := condition{key: key, source: values}
+	c := &condition{key: key, source: values}
 	var list patternParser
 	for _, value := range values {
 		pattern, err := list.parse(value)
@@ -178,5 +178,5 @@ func (p *parser) condition(path []string, values []any) (rules, error) {
 	if p.wildcardPoints > maxWildcardPoints {
 		return rules{}, errorf("%v: its wildcards have more than %d points", errTooComplex, maxWildcardPoints)
 	}
-	return rules{[][]condition{{c}}, combinations}, nil
+	return rules{[][]*condition{{c}}, combinations}, nil
 }
