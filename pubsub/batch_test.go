@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +74,10 @@ func TestBatchReportsFailuresByIndex(t *testing.T) {
 		"a call for other messages": {func([]memsqs.Message) error {
 			return fmt.Errorf("forwarding: %w", &memsqs.BatchError{Failed: map[int]error{0: errors.New("no")}})
 		}, 10, 0},
+		"all for good": {func([]memsqs.Message) error { return pubsub.Permanent(errors.New("never")) }, 0, 10},
+		"a wrapped Permanent error of one": {func([]memsqs.Message) error {
+			return fmt.Errorf("insert: %w", &memsqs.BatchError{Failed: map[int]error{0: pubsub.Permanent(errors.New("never"))}})
+		}, 10, 0},
 		"an index that does not exist": {func([]memsqs.Message) error {
 			return &memsqs.BatchError{Failed: map[int]error{10: errors.New("no")}}
 		}, 10, 0},
@@ -102,21 +107,68 @@ func TestBatchReportsFailuresByIndex(t *testing.T) {
 	}
 }
 
-func TestBatchEndsWithTheGrace(t *testing.T) {
+func TestBatchHandlerCanChangeItsSlice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
+		for _, tt := range []struct {
+			change func([]memsqs.Message) []memsqs.Message
+			left   []string
+		}{
+			{func(msgs []memsqs.Message) []memsqs.Message { slices.Reverse(msgs); return msgs }, []string{"bad"}},
+			{func(msgs []memsqs.Message) []memsqs.Message { return slices.Delete(msgs, 0, 1) }, []string{"good", "bad"}},
+		} {
+			q := newQueue(t, memsqs.Config{})
+			send(t, q, "good")
+			time.AfterFunc(time.Millisecond, func() { send(t, q, "bad") })
+			runFor(t, &pubsub.Consumer{Queue: q, Backoff: pubsub.Constant(time.Minute), Handler: pubsub.Batch(2, time.Second, func(_ context.Context, msgs []memsqs.Message) error {
+				i := slices.IndexFunc(tt.change(msgs), func(m memsqs.Message) bool { return m.Body == "bad" })
+				return &memsqs.BatchError{Failed: map[int]error{i: errors.New("no")}}
+			})}, 5*time.Second)
+			require.Equal(t, tt.left, bodies(q))
+		}
+	})
+}
+
+func TestCollectingDoesNotUseUpTheHandlerTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := withDeadLetters(t, 1)
 		send(t, q, "a", "b")
-		j := newJournal()
-		stop := start(t, &pubsub.Consumer{
-			Queue: q, Hooks: j.hooks(), Grace: 5 * time.Second,
-			Handler: pubsub.Batch(10, time.Hour, func(ctx context.Context, msgs []memsqs.Message) error {
-				j.add("got %d", len(msgs))
-				return ctx.Err()
-			}),
+		batch := pubsub.Batch(10, time.Minute, func(ctx context.Context, _ []memsqs.Message) error {
+			time.Sleep(29 * time.Second)
+			return ctx.Err()
 		})
-		j.until(t, 1)
-		require.NoError(t, stop())
-		require.Equal(t, []string{"6 got 2"}, j.of("got"))
-		require.Len(t, j.of("released"), 2)
+		runFor(t, &pubsub.Consumer{Queue: q, HandlerTimeout: 30 * time.Second, Handler: func(ctx context.Context, m memsqs.Message) error {
+			return errors.Join(batch(ctx, m), ctx.Err()) // a middleware may need its context afterwards
+		}}, 10*time.Minute)
+		require.EqualValues(t, 2, q.Stats().Deleted)
+	})
+}
+
+func TestStopHandsTheBatchToItsHandlerAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, grace := range []time.Duration{0, -1} {
+			q := newQueue(t, memsqs.Config{})
+			send(t, q, "a", "b")
+			j := newJournal()
+			runFor(t, &pubsub.Consumer{Queue: q, Grace: grace, Handler: pubsub.Batch(10, time.Hour, func(ctx context.Context, msgs []memsqs.Message) error {
+				j.add("got %d", len(msgs))
+				time.Sleep(time.Second / 2)
+				return ctx.Err()
+			})}, time.Second)
+			require.Equal(t, []string{"1 got 2"}, j.lines)
+			require.EqualValues(t, 2, q.Stats().Deleted)
+		}
+	})
+}
+
+func TestBatchWorksWithoutAConsumer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := pubsub.Batch(2, time.Hour, func(context.Context, []memsqs.Message) error {
+			return &memsqs.BatchError{Failed: map[int]error{1: errThrottled}}
+		})
+		first := make(chan error)
+		go func() { first <- handler(t.Context(), memsqs.Message{}) }()
+		synctest.Wait()
+		require.Equal(t, errThrottled, handler(t.Context(), memsqs.Message{}))
+		require.NoError(t, <-first)
 	})
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -28,14 +28,16 @@ import (
 // groups are handled concurrently.
 //
 // Do not change the fields while the Consumer runs. All methods are safe for concurrent use. You can
-// call Run several times at once; each call has its own handlers.
+// call Run several times at once; each call has its own handlers, and all share the Rate.
+//
+// The package comment lists what a Consumer promises.
 type Consumer struct {
 	// Queue is where the messages come from.
 	Queue Receiver
 
 	// Handler handles a message. If it returns an error or panics, the message comes back
-	// later. If the message can never be handled, return a [Permanent] error. To handle
-	// many messages in one call, use [Batch].
+	// later. If the message can never be handled, return a [Permanent] error. To choose when it
+	// comes back, return [RetryAfter]. To handle many messages in one call, use [Batch].
 	//
 	// The context has the values of Run's context, but does not end with it. It ends for one of these
 	// reasons, which [context.Cause] returns:
@@ -60,19 +62,24 @@ type Consumer struct {
 	// it. When that happens, the Consumer uses longer timeouts from then on.
 	VisibilityTimeout time.Duration
 
-	// HandlerTimeout is how long a handler can take. After that, its context is done. If the
+	// HandlerTimeout is how long a handler can take. Its context has that deadline. If the
 	// handler still does not return, the message becomes visible to other receivers when its
-	// visibility timeout ends. Zero means no limit, except that a message can be hidden for
-	// at most 12 hours.
+	// visibility timeout ends, or a dead letter if it has no attempt left. This Consumer starts
+	// no other handler for the message or its FIFO group until the first one returns.
+	//
+	// Zero means no limit, except that a message can be hidden for at most 12 hours.
 	HandlerTimeout time.Duration
 
 	// Backoff returns how long a message is hidden after its handler has failed. Its
 	// argument is the number of receives. Nil means Exponential(time.Second, 5*time.Minute).
+	//
+	// A backoff is at most 12 hours: it ends at the latest 11:59:50 after the receive.
 	Backoff Backoff
 
 	// DeadLetterQueue gets the messages that cannot be handled. A message goes there when its
 	// handler returns a [Permanent] error, or when it fails after MaxReceiveCount receives. If
-	// MaxReceiveCount is zero, only a Permanent error moves a message.
+	// MaxReceiveCount is zero, the number of receives moves no message. A failed message also
+	// goes there if it would expire before its next attempt.
 	//
 	// A queue on Amazon SQS needs both fields, with the values of its redrive policy. A queue in
 	// process does not need them: if DeadLetterQueue is nil, the Consumer uses the DeadLetterQueue
@@ -86,7 +93,8 @@ type Consumer struct {
 	// are done, too. Zero means 20 seconds, and a negative value no time.
 	//
 	// The message of an interrupted handler comes back, and has used up one receive of its
-	// MaxReceiveCount. So give long handlers enough time.
+	// MaxReceiveCount. If that was the last one, it becomes a dead letter. So give long handlers
+	// enough time. A handler that starts after the Grace, such as that of a [Batch], has a second.
 	Grace time.Duration
 
 	// MaxCalls limits how many calls of each kind the Consumer makes at the same time: receives,
@@ -101,9 +109,35 @@ type Consumer struct {
 	// message. It also warns of handlers that run far longer than others. Nil means slog.Default().
 	Logger *slog.Logger
 
-	mu          sync.Mutex // guards the fields below; locked after run.mu
-	running     []*run
-	pausedUntil time.Time
+	// DeadLetter is used if DeadLetterQueue is nil.
+	//
+	// Deprecated: Use DeadLetterQueue.
+	DeadLetter Sender
+
+	// MaxMessages is the most messages that a receive asks for, 1 to 10. Zero means 10. A receive
+	// from a FIFO queue always asks for one.
+	//
+	// Deprecated: The Consumer asks for as many messages as its handlers can take.
+	MaxMessages int
+
+	// MaxVisibility is how long a message can be hidden after its receive, from VisibilityTimeout
+	// to 12 hours. Zero means 12 hours. It also limits the Backoff.
+	//
+	// Deprecated: Use HandlerTimeout.
+	MaxVisibility time.Duration
+
+	// WaitTime is the longest wait time of a receive, up to 20 seconds. Zero means 20 seconds.
+	//
+	// Deprecated: The Consumer chooses the wait time.
+	WaitTime time.Duration
+
+	warned atomic.Bool // of the retention of the dead-letter queue
+
+	mu       sync.Mutex // guards the fields below, and the state of all runs
+	now      time.Time  // when mu was last locked
+	runs     []*run
+	owners   map[string]*lease // whose handlers run, by lease.key
+	throttle throttle
 }
 
 // A Rate is a number of messages in a time: Rate{Messages: 100, Per: time.Minute}.
@@ -144,6 +178,11 @@ type Hooks struct {
 	// QueueError is called when a call to the queue or the dead-letter queue has failed. The
 	// Consumer tries again after the pause. If the pause is zero, the error ends Run.
 	QueueError func(err error, pause time.Duration)
+
+	// Failed is called before Handled when a handler has returned an error or panicked.
+	//
+	// Deprecated: Use Handled, which gets the error.
+	Failed func(m memsqs.Message, err error, took time.Duration)
 }
 
 // Reasons why the context of a handler is done. Use [context.Cause] to get them.
@@ -154,12 +193,13 @@ var (
 	ErrLeaseLost = errors.New("pubsub: another receiver may have the message")
 
 	// ErrStopped means that Run stops, and that the Grace of the [Consumer] is over. If the handler
-	// returns an error, the message becomes visible at once.
+	// returns an error, the message becomes visible at once, unless it has no attempt left.
 	ErrStopped = errors.New("pubsub: the consumer stops")
 )
 
 // Run handles messages until ctx is done. Then it receives no more messages, waits for the
-// handlers, and returns nil. It waits even if a handler ignores its context.
+// handlers, and returns nil. That takes at most Grace plus 6 seconds, unless a handler ignores its
+// context: Run waits for every handler.
 //
 // If the queue is closed, or refuses a call with a [*memsqs.Error], Run returns that error. After
 // other errors, it tries again until ctx is done.
@@ -169,69 +209,53 @@ func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, nil) }
 // visible, delayed or in flight. If ctx is done first, Drain returns the error of ctx.
 //
 // The queue must have a method Stats, like a [*memsqs.Queue] or an awssqs.Queue. On Amazon SQS, its
-// numbers are approximate and can miss messages of the last minute.
+// numbers are approximate and can miss messages of the last minute. So Drain also waits for an
+// empty receive, and for the messages that it has given back.
 func (c *Consumer) Drain(ctx context.Context) error {
-	var count func(context.Context) (int, error)
+	d := &drainer{returning: make(map[string]time.Time)}
 	switch q := c.Queue.(type) {
 	case interface{ Stats() memsqs.Stats }:
-		count = func(context.Context) (int, error) { return q.Stats().Messages, nil }
+		d.exact = true
+		d.count = func(context.Context) (int, error) { return q.Stats().Messages, nil }
 	case interface {
 		Stats(context.Context) (memsqs.Stats, error)
 	}:
-		count = func(ctx context.Context) (int, error) {
+		d.count = func(ctx context.Context) (int, error) {
 			stats, err := q.Stats(ctx)
 			return stats.Messages, err
 		}
 	default:
 		return refuse(memsqs.ErrInvalidParameterValue, "Drain needs a Queue that has a method Stats; this is a %T", c.Queue)
 	}
-	return c.run(ctx, count)
+	return c.run(ctx, d)
 }
 
 // Pause makes the Consumer receive no messages for a time. Handlers that run continue. A handler can
 // call Pause when it has reached the rate limit of another service.
 //
+// A long poll on Amazon SQS cannot be taken back. If it brings messages, the Consumer keeps them
+// hidden and handles them after the pause. It handles them earlier if it stops, or if they near
+// the end of their retention or of their 12 hours.
+//
 // If the Consumer is already paused for longer, Pause does nothing. [Consumer.Resume] ends a pause.
 func (c *Consumer) Pause(d time.Duration) {
 	c.mu.Lock()
-	if until := time.Now().Add(d); until.After(c.pausedUntil) {
-		c.pausedUntil = until
-	}
-	c.mu.Unlock()
-	c.notify()
+	defer c.mu.Unlock()
+	c.pauseUntil(latest(c.throttle.pausedUntil, time.Now().Add(d)))
 }
 
 // Resume ends a pause. Otherwise it does nothing.
 func (c *Consumer) Resume() {
 	c.mu.Lock()
-	c.pausedUntil = time.Time{}
-	c.mu.Unlock()
-	c.notify()
-}
-
-// notify tells all runs that the pause has changed. c.mu must not be held.
-func (c *Consumer) notify() {
-	c.mu.Lock()
-	runs := slices.Clone(c.running)
-	c.mu.Unlock()
-	for _, r := range runs {
-		r.tick()
-	}
-}
-
-func (c *Consumer) paused() time.Time {
-	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.pausedUntil
+	c.pauseUntil(time.Time{})
 }
 
-func (c *Consumer) setRunning(r *run, running bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if running {
-		c.running = append(c.running, r)
-	} else {
-		c.running = slices.DeleteFunc(c.running, func(other *run) bool { return other == r })
+// pauseUntil changes the pause of all runs. c.mu must be held.
+func (c *Consumer) pauseUntil(t time.Time) {
+	c.throttle.pausedUntil, c.now = t, time.Now()
+	for _, r := range c.runs {
+		r.wake(c.now)
 	}
 }
 
@@ -255,10 +279,10 @@ func (c *Consumer) check(ctx context.Context) error {
 		return refuse(bad, "HandlerTimeout is %v; it must be positive, or 0 for no limit", c.HandlerTimeout)
 	case c.MaxReceiveCount < 0:
 		return refuse(bad, "MaxReceiveCount is %d; it must be positive, or 0", c.MaxReceiveCount)
-	case c.MaxReceiveCount > 0 && c.DeadLetterQueue == nil:
+	case c.MaxReceiveCount > 0 && c.deadLetterQueue() == nil:
 		return refuse(memsqs.ErrMissingParameter, "MaxReceiveCount is %d, but there is no DeadLetterQueue", c.MaxReceiveCount)
 	case c.MaxCalls < 0:
 		return refuse(bad, "MaxCalls is %d; it must be positive, or 0 for 100", c.MaxCalls)
 	}
-	return nil
+	return c.checkDeprecated()
 }

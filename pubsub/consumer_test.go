@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -38,23 +36,6 @@ func TestMessagesAreHandledAndDeleted(t *testing.T) {
 		}, j.of("received", "begins", "handled"))
 		require.Equal(t, []string{"1 deleted a", "2 deleted b", "11 deleted c"}, j.of("deleted"))
 		require.Zero(t, q.Stats().Messages)
-	})
-}
-
-func TestFailedMessageComesBackAfterTheBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		j := newJournal()
-		stop := start(t, &pubsub.Consumer{
-			Queue: q, Handler: j.failing(3, errors.New("no")), Hooks: j.hooks(),
-			Backoff: func(receives int) time.Duration { return time.Duration(receives) * time.Minute },
-		})
-		j.until(t, 500)
-		require.NoError(t, stop())
-		require.Equal(t, []string{"0 begins a", "60 begins a", "180 begins a", "360 begins a"}, j.of("begins"))
-		require.Equal(t, []string{"0 released a for 1m0s", "60 released a for 2m0s", "180 released a for 3m0s"}, j.of("released"))
-		require.Equal(t, []string{"360 deleted a"}, j.of("deleted"))
 	})
 }
 
@@ -235,44 +216,6 @@ func TestGroupsOfAStandardQueueAreHandledConcurrently(t *testing.T) {
 	})
 }
 
-func TestRateLimitsReceives(t *testing.T) {
-	for _, fifo := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var q memsqs.AnyQueue = newQueue(t, memsqs.Config{})
-			if fifo {
-				q = newFIFOQueue(t, memsqs.Config{})
-			}
-			for i := range 100 {
-				if fifo {
-					send(t, q, fmt.Sprint("g", i, ":m"))
-				} else {
-					send(t, q, "m")
-				}
-			}
-			var mu sync.Mutex
-			var begins []time.Time
-			j := newJournal()
-			stop := start(t, &pubsub.Consumer{
-				Queue: q, Concurrency: 50, Rate: pubsub.Rate{Messages: 12, Per: time.Minute},
-				Handler: func(context.Context, memsqs.Message) error {
-					mu.Lock()
-					defer mu.Unlock()
-					begins = append(begins, time.Now())
-					return nil
-				},
-			})
-			for minute := range 5 {
-				j.until(t, float64(minute)*60+59)
-				require.EqualValues(t, 12*(minute+1), q.Stats().Received, "no message is received before it can start")
-			}
-			require.NoError(t, stop())
-			for i := range begins[12:] {
-				require.GreaterOrEqual(t, begins[i+12].Sub(begins[i]), time.Minute)
-			}
-		})
-	}
-}
-
 func TestVisibilityTimeoutIsExtendedWhileAHandlerRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, memsqs.Config{VisibilityTimeout: new(time.Second)})
@@ -290,36 +233,6 @@ func TestVisibilityTimeoutIsExtendedWhileAHandlerRuns(t *testing.T) {
 		require.Equal(t, []string{"10 extends to 30s", "20 extends to 30s", "30 extends to 30s"}, j.of("extends"))
 		require.Equal(t, []string{"35 deleted a"}, j.of("deleted"))
 		require.EqualValues(t, 1, q.Stats().Received)
-	})
-}
-
-func TestHandlerTimeoutEndsTheContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		j := newJournal()
-		stop := start(t, &pubsub.Consumer{
-			Queue: q, Handler: j.waiter(errors.New("too slow")), Hooks: j.hooks(),
-			HandlerTimeout: 70 * time.Second, Backoff: pubsub.Constant(time.Minute),
-		})
-		j.until(t, 75)
-		require.Equal(t, []string{"70 ended a: context deadline exceeded"}, j.of("ended"))
-		require.Equal(t, []string{"70 released a for 1m0s"}, j.of("released"), "as after any other failure")
-		require.NoError(t, stop())
-	})
-}
-
-func TestMessageOfAHandlerThatIgnoresItsTimeoutGoesToOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		j := newJournal()
-		stop := start(t, &pubsub.Consumer{
-			Queue: q, Handler: j.sleeper(200 * time.Second), Hooks: j.hooks(), HandlerTimeout: 70 * time.Second, Concurrency: 2,
-		})
-		j.until(t, 100)
-		require.NoError(t, stop())
-		require.Equal(t, []string{"0 begins a", "90 begins a"}, j.of("begins"), "30s after the latest extension")
 	})
 }
 
@@ -343,115 +256,6 @@ func TestMessageIsHiddenForAtMostTwelveHours(t *testing.T) {
 	}
 }
 
-func TestGraceIsHowLongHandlersCanContinue(t *testing.T) {
-	for name, tt := range map[string]struct {
-		grace, takes time.Duration
-		want         []string
-	}{
-		"in time":  {0, 20 * time.Second, []string{"20 handled a", "20 deleted a"}},
-		"too long": {0, time.Hour, []string{"21 interrupted a: pubsub: the consumer stops", "21 failed a: interrupted", "21 released a for 0s"}},
-		"no grace": {-1, time.Hour, []string{"1 interrupted a: pubsub: the consumer stops", "1 failed a: interrupted", "1 released a for 0s"}},
-		"longer":   {time.Minute, 40 * time.Second, []string{"40 handled a", "40 deleted a"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				q := newQueue(t, memsqs.Config{})
-				send(t, q, "a")
-				j := newJournal()
-				stop := start(t, &pubsub.Consumer{Queue: q, Hooks: j.hooks(), Grace: tt.grace, Handler: func(ctx context.Context, m memsqs.Message) error {
-					select {
-					case <-time.After(tt.takes):
-						return nil
-					case <-ctx.Done():
-						j.add("interrupted %s: %v", m.Body, context.Cause(ctx))
-						return errors.New("interrupted")
-					}
-				}})
-				j.until(t, 1)
-				require.NoError(t, stop())
-				require.Equal(t, tt.want, j.lines[1:])
-			})
-		})
-	}
-}
-
-func TestRunWaitsForHandlersThatIgnoreTheirContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		j := newJournal()
-		stop := start(t, &pubsub.Consumer{Queue: q, Handler: j.sleeper(10 * time.Minute), Hooks: j.hooks()})
-		j.until(t, 1)
-		require.NoError(t, stop())
-		require.Equal(t, []string{"600 deleted a"}, j.of("deleted"))
-		require.EqualValues(t, 1, q.Stats().Received, "and extends their visibility timeouts")
-	})
-}
-
-// Each message can be received only once here. So a message that was given back unhandled, or whose
-// receive was cancelled, would become a dead letter.
-func TestStopLosesNoMessage(t *testing.T) {
-	for _, fifo := range []bool{false, true} {
-		for _, latency := range []time.Duration{0, time.Millisecond, 50 * time.Millisecond} {
-			synctest.Test(t, func(t *testing.T) {
-				var q, dead memsqs.AnyQueue = newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{})
-				if fifo {
-					q, dead = newFIFOQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})
-				}
-				require.NoError(t, q.Configure(func(cfg *memsqs.Config) {
-					cfg.DeadLetterQueue, cfg.MaxReceiveCount = dead, 1
-				}))
-				var handled atomic.Int64
-				c := &pubsub.Consumer{Queue: q, Concurrency: 5, Handler: func(context.Context, memsqs.Message) error {
-					time.Sleep(3 * time.Millisecond)
-					handled.Add(1)
-					return nil
-				}}
-				if latency > 0 {
-					c.Queue = &distant{q, latency, latency}
-				}
-				for i := range 1000 {
-					for g := range 3 {
-						if fifo {
-							send(t, q, fmt.Sprint("g", g, ":m"))
-						} else {
-							send(t, q, "m")
-						}
-					}
-					stop := start(t, c)
-					time.Sleep(time.Duration(i%100) * (100*time.Microsecond + latency/20))
-					require.NoError(t, stop())
-				}
-				c.Queue = q
-				require.NoError(t, c.Drain(t.Context()))
-				require.Zero(t, dead.Stats().Messages)
-				require.EqualValues(t, 3000, handled.Load())
-			})
-		}
-	}
-}
-
-func TestStoppedRunReceivesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		stop := start(t, &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)})
-		time.Sleep(2 * time.Second)
-		began := time.Now()
-		require.NoError(t, stop())
-		require.Zero(t, time.Since(began), "a long poll does not hold it up")
-		send(t, q, "a")
-
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		c := &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}
-		for range 100 {
-			require.NoError(t, c.Run(ctx))
-			require.ErrorIs(t, c.Drain(ctx), context.Canceled)
-		}
-		require.Zero(t, q.Stats().Received)
-	})
-}
-
 func TestHandlersContextHasTheValuesOfRunsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, memsqs.Config{})
@@ -469,192 +273,6 @@ func TestHandlersContextHasTheValuesOfRunsContext(t *testing.T) {
 		require.NoError(t, c.Run(ctx))
 		require.EqualValues(t, 1, q.Stats().Deleted, "it continued when Run stopped")
 		require.Error(t, handlers.Err(), "it is done when the handler has returned")
-	})
-}
-
-func TestQueueThatRefusesCallsEndsRun(t *testing.T) {
-	t.Run("closed", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			q := newFIFOQueue(t, memsqs.Config{})
-			send(t, q, "g:a", "g:b")
-			j := newJournal()
-			ended := make(chan error, 1)
-			c := &pubsub.Consumer{Queue: q, Hooks: j.hooks(), Handler: func(ctx context.Context, m memsqs.Message) error {
-				<-ctx.Done()
-				require.ErrorIs(t, context.Cause(ctx), pubsub.ErrLeaseLost)
-				require.ErrorIs(t, context.Cause(ctx), memsqs.ErrClosed)
-				time.Sleep(time.Second)
-				return nil
-			}}
-			go func() { ended <- c.Run(t.Context()) }()
-			j.until(t, 5)
-			require.NoError(t, q.Close())
-			require.ErrorIs(t, <-ended, memsqs.ErrClosed)
-			require.Equal(t, []string{"5 queueError memsqs: queue is closed", "6 handled g:a"}, j.of("queueError", "handled"))
-		})
-	})
-	t.Run("outside of its bubble", func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		synctest.Test(t, func(t *testing.T) {
-			err := (&pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}).Run(t.Context())
-			require.ErrorContains(t, err, "synctest bubble")
-		})
-	})
-	t.Run("deletes", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			q := newQueue(t, memsqs.Config{})
-			send(t, q, "a")
-			gone := &memsqs.Error{Code: memsqs.ErrClosed}
-			began := time.Now()
-			err := (&pubsub.Consumer{
-				Queue:   &tap{Receiver: q, onDelete: func([]string) error { return gone }},
-				Handler: newJournal().sleeper(time.Second),
-			}).Run(t.Context())
-			require.ErrorIs(t, err, gone)
-			require.Equal(t, time.Second, time.Since(began))
-		})
-	})
-}
-
-func TestDrainReturnsWhenTheQueueIsEmpty(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a", "b", "c")
-		require.Len(t, receive(t, q, 100*time.Second), 3) // in flight, elsewhere
-		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "delayed", Delay: new(200 * time.Second)})
-		require.NoError(t, err)
-		j := newJournal()
-		c := &pubsub.Consumer{Queue: q, Handler: j.failing(2, errors.New("once more")), Backoff: pubsub.Constant(time.Minute)}
-		require.NoError(t, c.Drain(t.Context()))
-		require.Equal(t, []string{"100 begins a", "100 begins b", "100 begins c", "160 begins a", "200 begins delayed"}, sorted(j.of("begins")))
-		require.Less(t, time.Since(j.start), 201*time.Second)
-		require.Zero(t, q.Stats().Messages)
-	})
-}
-
-func TestDrainReturnsTheErrorOfItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		c := &pubsub.Consumer{Queue: q, Handler: newJournal().failing(math.MaxInt, errors.New("no"))}
-		require.ErrorIs(t, c.Drain(ctx), context.DeadlineExceeded)
-	})
-}
-
-// As awssqs.Queue: the count comes from a call that can fail, and can be behind.
-type counted struct {
-	pubsub.Receiver
-	answers []any
-}
-
-func (q *counted) Stats(context.Context) (memsqs.Stats, error) {
-	answer := q.answers[0]
-	q.answers = q.answers[1:]
-	if err, ok := answer.(error); ok {
-		return memsqs.Stats{}, err
-	}
-	return memsqs.Stats{Messages: answer.(int)}, nil
-}
-
-func TestDrainCountsTheMessagesOfADistantQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := &counted{newQueue(t, memsqs.Config{}), []any{2, errThrottled, 1, 0}}
-		j := newJournal()
-		c := &pubsub.Consumer{Queue: q, Handler: j.sleeper(0), Hooks: j.hooks()}
-		require.NoError(t, c.Drain(t.Context()))
-		require.Empty(t, q.answers)
-		require.Len(t, j.of("queueError"), 1)
-	})
-}
-
-// The numbers of Amazon SQS can be behind. A message that the Consumer has is not gone.
-func TestDrainWaitsForItsOwnMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		inner := newQueue(t, memsqs.Config{})
-		send(t, inner, "b", "a")
-		q := &counted{inner, []any{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}}
-		j := newJournal()
-		c := &pubsub.Consumer{Queue: q, Backoff: pubsub.Constant(0), Handler: func(ctx context.Context, m memsqs.Message) error {
-			time.Sleep(time.Second)
-			return j.failing(1, errors.New("no"))(ctx, m)
-		}}
-		require.NoError(t, c.Drain(t.Context()))
-		require.Len(t, j.of("begins"), 3)
-	})
-}
-
-func TestDrainNeedsStats(t *testing.T) {
-	c := &pubsub.Consumer{Queue: &tap{Receiver: newQueue(t, memsqs.Config{})}, Handler: newJournal().sleeper(0)}
-	require.ErrorContains(t, c.Drain(t.Context()), "method Stats")
-}
-
-func TestPause(t *testing.T) {
-	for name, wrap := range map[string]func(*memsqs.Queue) pubsub.Receiver{
-		"in process": func(q *memsqs.Queue) pubsub.Receiver { return q },
-		"distant":    func(q *memsqs.Queue) pubsub.Receiver { return &tap{Receiver: q} },
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				q := newQueue(t, memsqs.Config{})
-				j := newJournal()
-				c := &pubsub.Consumer{Queue: wrap(q), Handler: j.sleeper(time.Second)}
-				c.Pause(10 * time.Second)
-				send(t, q, "a")
-				stop := start(t, c)
-				j.until(t, 20)
-				c.Pause(time.Hour)
-				c.Pause(time.Second) // is shorter
-				j.until(t, 30)
-				send(t, q, "b")
-				j.until(t, 40)
-				c.Resume()
-				j.until(t, 50)
-				c.Resume()
-				j.until(t, 60)
-				send(t, q, "c")
-				j.until(t, 65)
-				require.Equal(t, []string{"10 begins a", "40 begins b", "60 begins c"}, j.of("begins"))
-				c.Pause(time.Hour)
-				began := time.Now()
-				require.NoError(t, stop())
-				require.LessOrEqual(t, time.Since(began), time.Second, "a pause does not hold up the end")
-			})
-		})
-	}
-}
-
-func TestHandlerCanPauseItsConsumer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a", "b", "c")
-		j := newJournal()
-		c := &pubsub.Consumer{Queue: q, Concurrency: 1}
-		c.Handler = func(_ context.Context, m memsqs.Message) error {
-			j.add("begins %s", m.Body)
-			c.Pause(time.Minute)
-			return nil
-		}
-		stop := start(t, c)
-		j.until(t, 150)
-		require.NoError(t, stop())
-		require.Equal(t, []string{"0 begins a", "60 begins b", "120 begins c"}, j.of("begins"))
-	})
-}
-
-func TestHookCanPauseItsConsumer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a", "b")
-		j := newJournal()
-		c := &pubsub.Consumer{Queue: q, Handler: j.failing(1, errors.New("no")), Concurrency: 1}
-		c.Hooks.Released = func(memsqs.Message, time.Duration) { c.Pause(time.Minute); c.Resume(); c.Pause(time.Minute) }
-		stop := start(t, c)
-		j.until(t, 61)
-		require.NoError(t, stop())
-		require.Equal(t, "0 begins a", j.lines[0])
-		require.Equal(t, []string{"60 begins a"}, j.lines[2:])
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -241,7 +242,8 @@ func TestReasonIsLeftOutWhenThereIsNoRoomForIt(t *testing.T) {
 		"nine attributes":       {memsqs.SendInput{Body: "a", Attributes: attributes(9)}, "no", []string{"no", ""}},
 		"ten attributes":        {memsqs.SendInput{Body: "a", Attributes: attributes(10)}, "no", []string{"", ""}},
 		"a full body":           {memsqs.SendInput{Body: strings.Repeat("x", 1<<20)}, "no", []string{"", ""}},
-		"a bad character":       {memsqs.SendInput{Body: "a"}, "\x00", []string{"", ""}},
+		"a bad character":       {memsqs.SendInput{Body: "a"}, "\x1b[31mred\xff", []string{"\uFFFD[31mred\uFFFD", "1"}},
+		"little room":           {memsqs.SendInput{Body: strings.Repeat("x", 1<<20-200)}, strings.Repeat("e", 500), []string{strings.Repeat("e", 50), "1"}},
 		"a long text is cut":    {memsqs.SendInput{Body: "a"}, strings.Repeat("é", 1000), []string{strings.Repeat("é", 500), "1"}},
 		"an error says nothing": {memsqs.SendInput{Body: "a"}, "", []string{"unknown", "1"}},
 	} {
@@ -284,4 +286,16 @@ func TestPermanentOfNilIsNil(t *testing.T) {
 	err := errors.New("no")
 	require.ErrorIs(t, pubsub.Permanent(err), err)
 	require.EqualError(t, pubsub.Permanent(err), "no")
+}
+
+func TestLastAttemptWaitsForTheDeadLetterQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 1)
+		send(t, q, "a", "b")
+		j := newJournal()
+		down := &flaky{Sender: dead, fault: inCalls(slices.Repeat([]fault{{err: errThrottled}}, 50)...)}
+		runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: down, MaxReceiveCount: 1, Concurrency: 1, Handler: j.failing(1, errors.New("no"))}, time.Hour)
+		require.Equal(t, []string{"0 begins a", "0 begins b"}, j.lines)
+		require.Equal(t, "no", reason(t, dead))
+	})
 }

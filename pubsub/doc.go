@@ -12,10 +12,48 @@
 //   - A [Consumer] calls a handler for each message, and deletes the message when the handler has
 //     succeeded. It runs handlers concurrently, and tries again when one fails.
 //   - [Batch] makes a handler that gets many messages at once.
+//   - A [Kind] makes messages of Go values, and [ByKind] passes them to typed handlers.
 //   - [Messages] is a loop over messages, for tools and tests.
 //   - A [Publisher] sends messages. It tries again when a call fails, and chooses the ids that a
 //     FIFO queue needs.
-//   - A [Topic] sends each message to several queues, which can have filters.
+//   - A [Topic] sends each message to several queues, which can have filters. A [FIFOTopic] accepts
+//     only FIFO queues.
+//
+// # Promises
+//
+// These promises hold with any combination of settings, and with [Batch].
+//
+//  1. A message is deleted only if its handler has succeeded for that very message, or if it is
+//     safe in a dead-letter queue. One message's error never decides about another.
+//  2. Collecting, a pause, the Rate and a stop never make a dead letter of a message that no
+//     handler has tried. The Consumer passes each message that it receives to a handler.
+//  3. No message leaves silently. When its last attempt fails or is interrupted, the dead letter
+//     has a reason, and the hook DeadLettered is called. An attempt is also the last one if the
+//     message would expire before the next. Without a dead-letter queue, the Consumer then logs an
+//     error. It warns once if the dead-letter queue would not keep a message any longer.
+//  4. Every configured time is exact in a [testing/synctest] bubble, from a millisecond to hours.
+//     A backoff is at most 12 hours.
+//  5. Run returns within Grace plus 6 seconds if its handlers obey their contexts, whatever the
+//     queue and the dead-letter queue do. A stop hands an unfinished batch to its handler at once.
+//     Drain returns as soon as nothing is left, and not before.
+//  6. A Consumer never runs two handlers for one message or one FIFO group, even if a handler
+//     ignores its timeout. So one message can block at most one handler.
+//  7. The Consumer keeps a message through an outage that ends 3 seconds before its visibility
+//     timeout does. If the answer to a FIFO receive is lost, it repeats the receive with its
+//     attempt id.
+//  8. A Publisher gets every valid message into a queue that has room for it, and tries again after
+//     every error that the AWS SDK calls retryable. All FIFO queues of a Topic see a group in the
+//     same order. A send to a [memsqs.Limit] with Wait waits as long as its context allows.
+//
+// Some things are beyond the Consumer's control:
+//
+//   - Amazon SQS goes on with a long poll after its client has left. For up to 20 seconds after a
+//     stop, that poll can take messages, which come back after the VisibilityTimeout. They have
+//     used up a receive, as after a lost answer from a standard queue. So allow at least two.
+//   - If the process dies or the visibility timeout ends during a last attempt, the queue makes the
+//     dead letter itself, without a reason. The Consumer reports a lost lease if it still runs.
+//   - A message can expire while it waits in the queue, for example behind its FIFO group or during
+//     a pause. Watch the age of the oldest message.
 //
 // # Dead letters
 //
@@ -28,7 +66,8 @@
 // The Consumer puts a message into the dead-letter queue when its handler returns a [Permanent] error, or when the last of
 // MaxReceiveCount attempts has failed. The dead letter says what went wrong: it has the attributes
 // [DeadLetterReason] and [DeadLetterReceiveCount]. On Amazon SQS, the Consumer sends a copy and deletes the message. If it
-// cannot delete the message, the message is in both queues.
+// cannot delete the message, the message is in both queues. If the dead-letter queue is down after a last attempt, the Consumer
+// keeps the message and tries for an hour. Then it logs an error and gives the message back.
 //
 // When the cause is repaired, move the messages back with Redrive. On Amazon SQS, name the queue to which they should go,
 // because SQS does not know where a copy came from.
@@ -50,6 +89,6 @@
 //   - The HTTP client of the AWS SDK keeps only 10 connections. If a Consumer needs more calls at the
 //     same time, it opens new connections all the time. For 50 handlers or more, increase
 //     MaxIdleConnsPerHost of the HTTP client, or reduce MaxCalls.
-//   - When a Consumer stops or pauses, it ends its long poll. If SQS sends a message at this moment, the message stays
-//     hidden until its visibility timeout ends.
+//   - A Consumer asks for the retention of its queues when a message fails or waits. Without the
+//     permission sqs:GetQueueAttributes, it cannot tell that a message would expire.
 package pubsub

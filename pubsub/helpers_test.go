@@ -444,3 +444,25 @@ func sorted(lines []string) []string {
 	})
 	return lines
 }
+
+// runFor runs c and stops it after d.
+func runFor(t testing.TB, c *pubsub.Consumer, d time.Duration) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	require.NoError(t, c.Run(ctx))
+}
+
+// withDeadLetters returns a queue that allows some attempts, and its dead-letter queue.
+func withDeadLetters(t testing.TB, attempts int) (q, dead *memsqs.Queue) {
+	dead = newQueue(t, memsqs.Config{Name: "dead"})
+	return newQueue(t, memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: attempts}), dead
+}
+
+// reason returns the reason of the only dead letter.
+func reason(t testing.TB, dead memsqs.AnyQueue) string {
+	t.Helper()
+	letters := dead.Peek(2)
+	require.Len(t, letters, 1)
+	return letters[0].Attributes[pubsub.DeadLetterReason].StringValue
+}

@@ -5,8 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
-	"slices"
+	"maps"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -15,6 +14,10 @@ import (
 // DefaultGroup is the message group that a [Publisher] uses in a FIFO queue if neither the message
 // nor the Publisher has a group.
 const DefaultGroup = "default"
+
+// DefaultPartitionKeyHeader is a name for the PartitionKeyHeader of a [Publisher] or a [Topic]. Only
+// a [FIFOTopic] uses it by default.
+const DefaultPartitionKeyHeader = "partition-key"
 
 // ErrHeldBack means that a message was not sent because an earlier message of its group has
 // failed.
@@ -35,6 +38,13 @@ var ErrHeldBack = errors.New("held back: an earlier message of its group has fai
 //
 // A message is tried again with the same deduplication id, for at most 4 minutes. So it arrives
 // only once, even if the queue's reply was lost.
+//
+// # Full queues
+//
+// If a [memsqs.Limit] has no room for a batch, the Publisher sends fewer messages at a time. If the
+// Limit has Wait, a send waits as long as its context allows. So handlers that send into the full
+// Limit of their own queue block each other: each waits for room that only their end would free.
+// Give their Consumer a HandlerTimeout, or send to a queue with another Limit.
 type Publisher struct {
 	// Queue is where the messages go.
 	Queue Sender
@@ -48,13 +58,30 @@ type Publisher struct {
 	// Backoff returns how long to wait before the next try. Nil means
 	// Exponential(100*time.Millisecond, 5*time.Second).
 	Backoff Backoff
+
+	// PartitionKeyHeader names an attribute that carries the group. If it is set, the group of a
+	// message is its GroupID, else the text of this attribute, else Group, else [DefaultGroup].
+	// The receiver finds the group in this attribute, which is one of the ten that a message can
+	// have.
+	PartitionKeyHeader string
+
+	// RequireFIFO refuses a message with [memsqs.ErrNotFIFO] if it has a group and Queue is a
+	// standard queue. Set it if you depend on order: a standard queue accepts a group, but only
+	// as the tenant of a fair queue. A message without a group is sent as it is.
+	RequireFIFO bool
+
+	// FillCalls lets PublishAll put several messages of a FIFO group into one call. If the queue
+	// fails one of them and accepts later ones, the group is out of order.
+	//
+	// Deprecated: Call SendBatch of the queue if fewer calls matter more than order.
+	FillCalls bool
 }
 
 // Publish sends a message. It returns nil when the queue has accepted it.
 //
 // If the queue refuses the message, Publish returns the queue's error. After other errors, it
-// tries again. A try that takes longer than a minute has failed. If ctx is done, Publish returns its error, and the
-// message may have been sent.
+// tries again. A try has failed if a distant queue does not answer within a minute; in process, it
+// has no time limit. If ctx is done, Publish returns its error, and the message may have been sent.
 func (p *Publisher) Publish(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
 	results, failed := p.publish(ctx, []memsqs.SendInput{in})
 	return results[0], failed[0]
@@ -80,197 +107,7 @@ func (p *Publisher) PublishAll(ctx context.Context, in []memsqs.SendInput) ([]me
 	return results, nil
 }
 
-// maxTrying is how long a message to a FIFO queue is tried. SQS remembers a deduplication id
-// for 5 minutes, and the last call can take maxCallTime.
-const maxTrying = 4 * time.Minute
-
 var publishBackoff = Exponential(100*time.Millisecond, 5*time.Second)
-
-// A publishing is a call of PublishAll.
-type publishing struct {
-	*Publisher
-	ctx     context.Context
-	fifo    bool
-	results []memsqs.SendResult
-	failed  map[int]error // by index
-	groups  [][]*outgoing // what is left of each group; first those with a message to try again
-	broken  int           // calls in a row that failed as a whole
-}
-
-type outgoing struct {
-	memsqs.SendInput
-	index    int
-	tried    time.Time // for the first time
-	failures int
-	err      error // of the latest call
-	accepted bool
-}
-
-// publish is PublishAll that returns the errors by index.
-func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, map[int]error) {
-	s := &publishing{Publisher: p, ctx: ctx, results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
-	if err := p.check(ctx); err != nil {
-		for i := range in {
-			s.failed[i] = err
-		}
-		return s.results, s.failed
-	}
-	s.fifo = isFIFO(p.Queue)
-	byID := make(map[string]int) // indexes of s.groups
-	for i := range in {
-		m := p.address(in[i], s.fifo)
-		g, ok := byID[m.GroupID]
-		if !ok || !s.fifo {
-			g = len(s.groups)
-			byID[m.GroupID] = g
-			s.groups = append(s.groups, nil)
-		}
-		s.groups[g] = append(s.groups[g], &outgoing{SendInput: m, index: i})
-	}
-
-	for len(s.groups) > 0 {
-		call := s.next()
-		err := s.send(call)
-		if err == nil {
-			err = s.settle(call)
-		}
-		if err != nil { // another call would fail, too
-			for _, g := range s.groups {
-				s.fail(g, err, err)
-			}
-			break
-		}
-	}
-	return s.results, s.failed
-}
-
-// fail gives up messages, with one error for the first and another for the rest.
-func (s *publishing) fail(messages []*outgoing, first, rest error) {
-	for i, m := range messages {
-		switch {
-		case m.accepted:
-		case i == 0:
-			s.failed[m.index] = first
-		default:
-			s.failed[m.index] = rest
-		}
-	}
-}
-
-// next returns the messages of the next call: the first one of each of the first groups. With two messages of a
-// group, SQS could fail the first and accept the second.
-func (s *publishing) next() []*outgoing {
-	var call []*outgoing
-	size := 0
-	for _, g := range s.groups {
-		size += g[0].Size()
-		if len(call) == maxBatchEntries || size > maxBatchSize && len(call) > 0 {
-			break
-		}
-		call = append(call, g[0])
-	}
-	return call
-}
-
-// send makes a call and notes the error of each message. It returns an error if there is no
-// point in another call.
-func (s *publishing) send(call []*outgoing) error {
-	if err := s.ctx.Err(); err != nil {
-		return err
-	}
-	in := make([]memsqs.SendInput, len(call))
-	for i, m := range call {
-		in[i] = m.SendInput
-		if m.tried.IsZero() {
-			m.tried = time.Now()
-		}
-	}
-	ctx, cancel := callContext(s.ctx, s.Queue, maxCallTime)
-	defer cancel()
-	results := make([]memsqs.SendResult, 1)
-	var err error
-	if len(in) == 1 {
-		results[0], err = s.Queue.Send(ctx, in[0])
-	} else {
-		results, err = s.Queue.SendBatch(ctx, in)
-	}
-
-	batch, partly := errors.AsType[*memsqs.BatchError](err)
-	switch {
-	case err == nil || partly:
-		s.broken = 0
-		for i, m := range call {
-			m.err = nil
-			if partly {
-				m.err = batch.Failed[i]
-			}
-			m.accepted = m.err == nil
-			if m.accepted && i < len(results) {
-				s.results[m.index] = results[i]
-			}
-		}
-		return nil
-	case s.ctx.Err() != nil:
-		return s.ctx.Err()
-	case isClosed(s.Queue, err):
-		return err
-	case isRetryable(err):
-		s.broken++
-		if s.broken == s.attempts() {
-			return fmt.Errorf("pubsub: gave up after %d attempts: %w", s.broken, err)
-		}
-	case !isRefusal(err): // such as a lack of permission
-		return err
-	case len(call) > 1: // find the message that the queue refuses
-		for _, m := range call {
-			if err := s.send([]*outgoing{m}); err != nil {
-				return err
-			}
-		}
-		return nil
-	default:
-		s.broken = 0
-	}
-	for _, m := range call {
-		m.err = err
-	}
-	return nil
-}
-
-// settle decides what happens to the messages of a call, and waits until the next one.
-func (s *publishing) settle(call []*outgoing) error {
-	var pause time.Duration
-	var cause error
-	for _, m := range call {
-		if m.err != nil {
-			m.failures++
-			if isRetryable(m.err) && m.failures < s.attempts() {
-				pause, cause = max(pause, s.backoff(m.failures)), m.err
-			}
-		}
-	}
-	var again, others [][]*outgoing
-	for i, m := range call {
-		g := s.groups[i]
-		switch {
-		case m.accepted:
-			if len(g) > 1 {
-				others = append(others, g[1:])
-			}
-		case !isRetryable(m.err):
-			s.fail(g, m.err, ErrHeldBack)
-		case m.failures < s.attempts() && !(s.fifo && time.Since(m.tried)+pause > maxTrying):
-			again = append(again, g)
-		default:
-			s.fail(g, fmt.Errorf("pubsub: gave up after %d attempts: %w", m.failures, m.err), ErrHeldBack)
-		}
-	}
-	s.groups = slices.Insert(append(s.groups[len(call):], others...), 0, again...)
-	if len(again) > 0 && !sleep(s.ctx, pause) {
-		return fmt.Errorf("%w before another try, after: %w", s.ctx.Err(), cause)
-	}
-	return nil
-}
 
 func (p *Publisher) attempts() int { return cmp.Or(p.Attempts, 5) }
 
@@ -294,14 +131,30 @@ func (p *Publisher) check(ctx context.Context) error {
 	return nil
 }
 
-// address returns the message as it is sent: to a FIFO queue with a group and a deduplication id.
-func (p *Publisher) address(in memsqs.SendInput, fifo bool) memsqs.SendInput {
-	in.GroupID = cmp.Or(in.GroupID, p.Group)
-	if fifo {
+// address returns the message as it is sent: with its group, and to a FIFO queue with a
+// deduplication id.
+func (p *Publisher) address(in memsqs.SendInput, fifo bool) (memsqs.SendInput, error) {
+	name, named := p.PartitionKeyHeader, in.GroupID != ""
+	key := in.Attributes[name]
+	in.GroupID = cmp.Or(in.GroupID, key.StringValue, p.Group)
+	if p.RequireFIFO && !fifo && in.GroupID != "" {
+		return in, refuse(memsqs.ErrNotFIFO, "the message has the group %q, and the Publisher has RequireFIFO; only a FIFO queue keeps a group in order", in.GroupID)
+	}
+	if fifo || name != "" && !p.RequireFIFO {
 		in.GroupID = cmp.Or(in.GroupID, DefaultGroup)
 	}
 	if fifo && in.DeduplicationID == "" {
 		in.DeduplicationID = rand.Text()
 	}
-	return in
+	switch {
+	case name == "":
+	case !named && !isText(key):
+		return in, refuse(memsqs.ErrInvalidParameterValue, "attribute %s is a %s; the PartitionKeyHeader must be a String or a Number", name, key.DataType)
+	case key.StringValue != in.GroupID:
+		attributes := make(map[string]memsqs.Attribute, len(in.Attributes)+1)
+		maps.Copy(attributes, in.Attributes)
+		attributes[name] = memsqs.Attribute{DataType: "String", StringValue: in.GroupID}
+		in.Attributes = attributes
+	}
+	return in, nil
 }

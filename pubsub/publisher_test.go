@@ -437,3 +437,61 @@ func TestContextEndsPublishAll(t *testing.T) {
 		})
 	})
 }
+
+func TestPublishAllSendsMoreThanALimitHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{Limit: &memsqs.Limit{MaxMessages: 5, Wait: true}})
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(time.Hour)})
+		_, err := (&pubsub.Publisher{Queue: traced{q}, Attempts: 1}).PublishAll(t.Context(), inGroup("", numbered(12)...))
+		require.NoError(t, err)
+		require.NoError(t, stop())
+		require.EqualValues(t, 12, q.Stats().Sent)
+	})
+}
+
+type traced struct{ pubsub.Sender }
+
+func (q traced) Unwrap() pubsub.Sender { return q.Sender }
+
+func TestPartitionKeyHeader(t *testing.T) {
+	for _, tt := range []struct{ call, key, group, want string }{
+		{"call", "key", "group", "call"},
+		{"", "key", "group", "key"},
+		{"", "", "group", "group"},
+		{"", "", "", "default"},
+	} {
+		for _, q := range []memsqs.AnyQueue{newFIFOQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{})} {
+			in := memsqs.SendInput{Body: "m", GroupID: tt.call, Attributes: map[string]memsqs.Attribute{}}
+			if tt.key != "" {
+				in.Attributes["tenant"] = text(tt.key)
+			}
+			_, err := (&pubsub.Publisher{Queue: q, Group: tt.group, PartitionKeyHeader: "tenant"}).Publish(t.Context(), in)
+			require.NoError(t, err)
+			topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: q}}, Group: tt.group, PartitionKeyHeader: "tenant"}
+			require.NoError(t, topic.Publish(t.Context(), in))
+			require.Len(t, q.Peek(2), 2)
+			for _, m := range q.Peek(2) {
+				require.Equal(t, tt.want, m.GroupID)
+				require.Equal(t, text(tt.want), m.Attributes["tenant"])
+			}
+			require.Equal(t, tt.key, in.Attributes["tenant"].StringValue, "the caller's map stays as it is")
+		}
+	}
+
+	binary := memsqs.SendInput{Body: "m", Attributes: map[string]memsqs.Attribute{"tenant": {DataType: "Binary", BinaryValue: []byte{1}}}}
+	_, err := (&pubsub.Publisher{Queue: newFIFOQueue(t, memsqs.Config{}), PartitionKeyHeader: "tenant"}).Publish(t.Context(), binary)
+	require.ErrorContains(t, err, "attribute tenant is a Binary")
+}
+
+func TestRequireFIFORefusesAGroupForAStandardQueue(t *testing.T) {
+	q := newQueue(t, memsqs.Config{})
+	p := pubsub.Publisher{Queue: q, RequireFIFO: true}
+	in := append(inGroup("g", "a"), inGroup("", "b")...)
+	_, err := p.PublishAll(t.Context(), in)
+	require.ErrorIs(t, failures(t, err)[0], memsqs.ErrNotFIFO)
+	require.Equal(t, []string{"b"}, bodies(q))
+
+	p.Queue = newFIFOQueue(t, memsqs.Config{})
+	_, err = p.PublishAll(t.Context(), in)
+	require.NoError(t, err)
+}

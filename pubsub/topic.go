@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/memsqs/memsqs"
@@ -14,7 +16,9 @@ import (
 //
 // If a message goes to several FIFO queues, it has the same group and the same deduplication id in
 // each of them. If it has none, the Topic chooses them as a [Publisher] does. The messages of a
-// group arrive in the order in which they were published.
+// group arrive in the order in which they were published. Concurrent calls of one Topic take turns,
+// so all FIFO queues see a group in the same order. A message whose delivery has failed loses its
+// place in that queue.
 //
 // The queues do not affect each other: if one is slow or fails, the others still get their
 // messages.
@@ -28,6 +32,11 @@ type Topic struct {
 
 	// Group is the GroupID for messages without a GroupID.
 	Group string
+
+	// PartitionKeyHeader is that of [Publisher]. Filters see the attribute.
+	PartitionKeyHeader string
+
+	order order
 }
 
 // A Subscription is a queue that gets the messages of a [Topic]. Only Queue is required.
@@ -42,6 +51,10 @@ type Subscription struct {
 	// Attempts and Backoff are those of [Publisher].
 	Attempts int
 	Backoff  Backoff
+
+	// DeadLetter gets the messages that Queue has refused or has not accepted in time. They then
+	// count as delivered. If an answer of Queue was lost, a message can be in both queues.
+	DeadLetter Sender
 }
 
 // A DeliveryError says that a subscription did not get some messages. Publish and PublishAll
@@ -67,49 +80,101 @@ func (t *Topic) Publish(ctx context.Context, in memsqs.SendInput) error {
 	return t.PublishAll(ctx, []memsqs.SendInput{in})
 }
 
-// PublishAll is [Topic.Publish] for any number of messages. If a field of the Topic is not valid, nothing is sent.
+// PublishAll is [Topic.Publish] for any number of messages. If a field of the Topic or a partition
+// key is not valid, nothing is sent.
 func (t *Topic) PublishAll(ctx context.Context, in []memsqs.SendInput) error {
-	p := &Publisher{Group: t.Group}
+	return fanOut(ctx, in, &Publisher{Group: t.Group, PartitionKeyHeader: t.PartitionKeyHeader}, t.Subscriptions, &t.order)
+}
+
+// fanOut sends messages to subscriptions. The Publisher only chooses their ids.
+func fanOut(ctx context.Context, in []memsqs.SendInput, ids *Publisher, subscriptions []Subscription, order *order) error {
 	fifo := make([]memsqs.SendInput, len(in))
 	standard := make([]memsqs.SendInput, len(in))
 	for i := range in {
-		fifo[i] = p.address(in[i], true)
-		standard[i] = p.address(in[i], false)
+		var err error
+		if fifo[i], err = ids.address(in[i], true); err == nil {
+			standard[i], err = ids.address(in[i], false)
+		}
+		if err != nil {
+			return fmt.Errorf("pubsub: message %d: %w", i, err)
+		}
 		standard[i].DeduplicationID = "" // a standard queue refuses it
 	}
-	publishers := make([]Publisher, len(t.Subscriptions))
-	for i, s := range t.Subscriptions {
-		publishers[i] = Publisher{Queue: s.Queue, Group: t.Group, Attempts: s.Attempts, Backoff: s.Backoff}
-		if err := publishers[i].check(ctx); err != nil {
+	deliveries := make([]delivery, len(subscriptions))
+	var turns []*turn
+	for i, s := range subscriptions {
+		if err := s.publisher(s.Queue).check(ctx); err != nil {
 			return fmt.Errorf("pubsub: subscription %q: %w", s.Name, err)
 		}
+		d := &deliveries[i]
+		d.Subscription, d.messages = s, standard
+		if isFIFO(s.Queue) {
+			d.messages = fifo
+			turns = append(turns, &d.turn)
+		}
+		for n, m := range d.messages {
+			if s.Filter == nil || s.Filter(m) {
+				d.wanted = append(d.wanted, n)
+				d.turn.streams = append(d.turn.streams, stream{i, m.GroupID})
+			}
+		}
+	}
+	if len(turns) > 1 { // a single queue has nothing to agree with
+		order.join(turns)
 	}
 
-	errs := make([]error, len(t.Subscriptions))
-	var deliveries sync.WaitGroup
-	for i, s := range t.Subscriptions {
-		messages := standard
-		if isFIFO(s.Queue) {
-			messages = fifo
-		}
-		var wanted []memsqs.SendInput
-		var indexes []int // in messages
-		for n, m := range messages {
-			if s.Filter == nil || s.Filter(m) {
-				wanted, indexes = append(wanted, m), append(indexes, n)
-			}
-		}
-		deliveries.Go(func() {
-			_, refused := publishers[i].publish(ctx, wanted)
-			failed := make(map[int]error)
-			for n, err := range refused {
-				failed[indexes[n]] = err
-			}
-			if len(failed) > 0 {
-				errs[i] = &DeliveryError{s.Name, &memsqs.BatchError{Failed: failed}}
-			}
-		})
+	errs := make([]error, len(deliveries))
+	var all sync.WaitGroup
+	for i := range deliveries {
+		all.Go(func() { errs[i] = deliveries[i].deliver(ctx) })
 	}
-	deliveries.Wait()
+	all.Wait()
 	return errors.Join(errs...)
+}
+
+func (s *Subscription) publisher(q Sender) *Publisher {
+	return &Publisher{Queue: q, Attempts: s.Attempts, Backoff: s.Backoff}
+}
+
+// A delivery is what one subscription gets of a call.
+type delivery struct {
+	Subscription
+	messages []memsqs.SendInput // all of the call
+	wanted   []int              // indexes in messages
+	turn     turn
+}
+
+func (d *delivery) deliver(ctx context.Context) error {
+	d.turn.wait(ctx) // if ctx ends first, send fails each message
+	defer d.turn.leave()
+	failed := d.send(ctx, d.Queue, d.wanted)
+	if len(failed) > 0 && d.DeadLetter != nil && ctx.Err() == nil {
+		d.messages = slices.Clone(d.messages)
+		for i := range d.messages {
+			d.messages[i].DeduplicationID = "" // subscriptions can share a dead-letter queue
+		}
+		lost := d.send(ctx, d.DeadLetter, slices.Sorted(maps.Keys(failed)))
+		for i, err := range lost {
+			lost[i] = fmt.Errorf("%w; dead-letter queue: %w", failed[i], err)
+		}
+		failed = lost
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return &DeliveryError{d.Name, &memsqs.BatchError{Failed: failed}}
+}
+
+// send sends the messages with the given indexes, and returns the errors by these indexes.
+func (d *delivery) send(ctx context.Context, q Sender, indexes []int) map[int]error {
+	in := make([]memsqs.SendInput, len(indexes))
+	for n, i := range indexes {
+		in[n] = d.messages[i]
+	}
+	_, errs := d.publisher(q).publish(ctx, in)
+	failed := make(map[int]error, len(errs))
+	for n, err := range errs {
+		failed[indexes[n]] = err
+	}
+	return failed
 }

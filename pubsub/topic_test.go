@@ -149,3 +149,23 @@ func TestTopicSendsNothingIfSomethingIsWrong(t *testing.T) {
 		require.Empty(t, bodies(q))
 	}
 }
+
+func TestConcurrentCallsHaveTheSameOrderInAllFIFOQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newFIFOQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})
+		slow := pubsub.Subscription{Queue: &flaky{Sender: b, fault: inCalls(fault{err: errThrottled})}, Backoff: pubsub.Constant(time.Minute)}
+		topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: a}, slow}}
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		errs := make(chan error)
+		for i, ctx := range []context.Context{t.Context(), impatient, t.Context()} {
+			go func() { errs <- topic.PublishAll(ctx, inGroup("g", fmt.Sprint(i))) }()
+			synctest.Wait()
+		}
+		require.Equal(t, []string{"0", "1", "2"}, bodies(a), "the slow queue does not hold up the other")
+		require.NoError(t, topic.PublishAll(t.Context(), inGroup("h", "other group")))
+		require.ErrorIs(t, <-errs, context.DeadlineExceeded)
+		require.NoError(t, errors.Join(<-errs, <-errs))
+		require.Equal(t, []string{"other group", "0", "2"}, bodies(b))
+	})
+}

@@ -1,0 +1,89 @@
+package pubsub_test
+
+import (
+	"context"
+	"errors"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestDrainReturnsWhenTheQueueIsEmpty(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, "a", "b", "c")
+		require.Len(t, receive(t, q, 100*time.Second), 3) // in flight, elsewhere
+		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "delayed", Delay: new(200 * time.Second)})
+		require.NoError(t, err)
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: j.failing(2, errors.New("once more")), Backoff: pubsub.Constant(time.Minute)}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, []string{"100 begins a", "100 begins b", "100 begins c", "160 begins a", "200 begins delayed"}, sorted(j.of("begins")))
+		require.Less(t, time.Since(j.start), 201*time.Second)
+		require.Zero(t, q.Stats().Messages)
+	})
+}
+
+func TestDrainReturnsTheErrorOfItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, "a")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		c := &pubsub.Consumer{Queue: q, Handler: newJournal().failing(math.MaxInt, errors.New("no"))}
+		require.ErrorIs(t, c.Drain(ctx), context.DeadlineExceeded)
+	})
+}
+
+// As awssqs.Queue: the count comes from a call that can fail, and can be behind.
+type counted struct {
+	pubsub.Receiver
+	answers []any
+}
+
+func (q *counted) Stats(context.Context) (memsqs.Stats, error) {
+	answer := q.answers[0]
+	q.answers = q.answers[1:]
+	if err, ok := answer.(error); ok {
+		return memsqs.Stats{}, err
+	}
+	return memsqs.Stats{Messages: answer.(int)}, nil
+}
+
+func TestDrainCountsTheMessagesOfADistantQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &counted{newQueue(t, memsqs.Config{}), []any{2, errThrottled, 1, 0}}
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: j.sleeper(0), Hooks: j.hooks()}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Empty(t, q.answers)
+		require.Len(t, j.of("queueError"), 1)
+	})
+}
+
+// The numbers of Amazon SQS can be behind. A message that the Consumer has is not gone.
+func TestDrainWaitsForItsOwnMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inner := newQueue(t, memsqs.Config{})
+		send(t, inner, "b", "a")
+		q := &counted{inner, []any{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}}
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Backoff: pubsub.Constant(0), Handler: func(ctx context.Context, m memsqs.Message) error {
+			time.Sleep(time.Second)
+			return j.failing(1, errors.New("no"))(ctx, m)
+		}}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Len(t, j.of("begins"), 3)
+	})
+}
+
+func TestDrainNeedsStats(t *testing.T) {
+	c := &pubsub.Consumer{Queue: &tap{Receiver: newQueue(t, memsqs.Config{})}, Handler: newJournal().sleeper(0)}
+	require.ErrorContains(t, c.Drain(t.Context()), "method Stats")
+}

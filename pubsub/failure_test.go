@@ -1,0 +1,113 @@
+package pubsub_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestRetryAfterReplacesTheBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := withDeadLetters(t, 5)
+		send(t, q, "a")
+		j := newJournal()
+		err := fmt.Errorf("mail: %w", pubsub.RetryAfter(10*time.Minute, errThrottled))
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: j.failing(1, err)})
+		j.until(t, 1)
+		require.True(t, q.Peek(1)[0].Retrying)
+		require.Equal(t, memsqs.Failure{Error: "mail: throttled", MaxAttempts: 5}, q.Peek(1)[0].Failure)
+		j.until(t, 700)
+		require.NoError(t, stop())
+		require.Equal(t, []string{"0 begins a", "600 begins a"}, j.lines)
+		require.ErrorIs(t, err, errThrottled)
+		require.ErrorContains(t, pubsub.RetryAfter(time.Minute, nil), "1m0s", "nil would delete the message")
+	})
+}
+
+func TestMessageDoesNotExpireSilentlyDuringItsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 25)
+		run := func(q *memsqs.Queue) string {
+			send(t, q, "a", "aa")
+			var log strings.Builder
+			runFor(t, &pubsub.Consumer{
+				Queue: q, Handler: newJournal().failing(99, errThrottled), Backoff: pubsub.Exponential(time.Minute, 12*time.Hour),
+				Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			}, 4*24*time.Hour-time.Millisecond)
+			return log.String()
+		}
+		require.Equal(t, 1, strings.Count(run(q), "give it a longer retention"))
+		require.Len(t, bodies(dead), 2)
+		require.Equal(t, text("pubsub: the message would expire before its next attempt: throttled"), dead.Peek(1)[0].Attributes[pubsub.DeadLetterReason])
+		require.Contains(t, run(newQueue(t, memsqs.Config{})), `level=ERROR msg="pubsub: the message will expire`)
+	})
+}
+
+func TestInterruptedLastAttemptHasAReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 1)
+		send(t, q, "a")
+		runFor(t, &pubsub.Consumer{Queue: q, Handler: newJournal().waiter(context.Canceled)}, time.Second)
+		require.Equal(t, "pubsub: the consumer stops: context canceled", reason(t, dead))
+	})
+}
+
+func TestReceivesInAnotherQueueAreNoAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, inProcess := range []bool{true, false} {
+			slow, dead := withDeadLetters(t, 3)
+			q := newQueue(t, memsqs.Config{Name: "first", DeadLetterQueue: slow, MaxReceiveCount: 2})
+			send(t, q, "a")
+			j := newJournal()
+			c := &pubsub.Consumer{Queue: q, Handler: j.failing(99, errThrottled)}
+			runFor(t, c, time.Hour)
+			if c.Queue, c.DeadLetterQueue, c.MaxReceiveCount = slow, dead, 3; !inProcess {
+				c.Queue = &tap{Receiver: slow}
+			}
+			runFor(t, c, time.Hour)
+			require.Len(t, j.lines, 2+3, "rule 15.14")
+			require.Equal(t, "throttled", reason(t, dead))
+		}
+	})
+}
+
+func TestQueueThatAllowsFewerAttemptsThanTheConsumerGetsAReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 2)
+		send(t, q, "a")
+		runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: newQueue(t, memsqs.Config{}), MaxReceiveCount: 5, Handler: newJournal().failing(99, errThrottled)}, time.Hour)
+		require.Equal(t, "throttled", reason(t, dead))
+	})
+}
+
+// A secretive queue does not tell its retention, as without a permission.
+type secretive struct {
+	pubsub.Receiver
+	asked int
+}
+
+func (q *secretive) Retention(context.Context) (time.Duration, error) {
+	q.asked++
+	return 0, verdict{errors.New("access denied"), false}
+}
+
+func TestConsumerWorksWithoutKnowingTheRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inner := newQueue(t, memsqs.Config{})
+		send(t, inner, "a")
+		q, j := &secretive{Receiver: inner}, newJournal()
+		runFor(t, &pubsub.Consumer{Queue: q, Handler: j.failing(5, errThrottled), Hooks: j.hooks(), Backoff: pubsub.Constant(time.Minute)}, time.Hour)
+		require.Equal(t, []string{"300 deleted a"}, j.of("deleted", "queueError"))
+		require.Equal(t, 1, q.asked)
+	})
+}

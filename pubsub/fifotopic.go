@@ -1,0 +1,56 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A FIFOTopic is a [Topic] that accepts only FIFO queues. Use it if your receivers depend on order.
+// If a subscription has a standard queue, nothing is sent, and the error is [memsqs.ErrNotFIFO].
+type FIFOTopic struct {
+	Subscriptions []FIFOSubscription
+
+	// PartitionKeyHeader is that of [Publisher], but empty means [DefaultPartitionKeyHeader].
+	PartitionKeyHeader string
+
+	// Group is the group of messages that name none.
+	Group string
+
+	order order
+}
+
+// A FIFOSubscription is a [Subscription] of a [FIFOTopic]. Only Queue is required.
+type FIFOSubscription struct {
+	Name       string
+	Queue      FIFOSender
+	Filter     Filter
+	DeadLetter FIFOSender
+	Attempts   int
+	Backoff    Backoff
+}
+
+// Publish does what [Topic.Publish] does.
+func (t *FIFOTopic) Publish(ctx context.Context, in memsqs.SendInput) error {
+	return t.PublishAll(ctx, []memsqs.SendInput{in})
+}
+
+// PublishAll does what [Topic.PublishAll] does.
+func (t *FIFOTopic) PublishAll(ctx context.Context, in []memsqs.SendInput) error {
+	subscriptions := make([]Subscription, len(t.Subscriptions))
+	for i, s := range t.Subscriptions {
+		switch {
+		case s.Queue != nil && !s.Queue.FIFO():
+			return refuse(memsqs.ErrNotFIFO, "the Queue of subscription %q must be a FIFO queue", s.Name)
+		case s.DeadLetter != nil && !s.DeadLetter.FIFO():
+			return refuse(memsqs.ErrNotFIFO, "the DeadLetter of subscription %q must be a FIFO queue", s.Name)
+		}
+		subscriptions[i] = Subscription{
+			Name: s.Name, Queue: s.Queue, Filter: s.Filter.Selects,
+			Attempts: s.Attempts, Backoff: s.Backoff, DeadLetter: s.DeadLetter,
+		}
+	}
+	ids := &Publisher{Group: t.Group, PartitionKeyHeader: cmp.Or(t.PartitionKeyHeader, DefaultPartitionKeyHeader)}
+	return fanOut(ctx, in, ids, subscriptions, &t.order)
+}

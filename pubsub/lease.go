@@ -1,0 +1,284 @@
+package pubsub
+
+import (
+	"cmp"
+	"container/heap"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A lease is a received message. Until the deadline, no other receiver can get it.
+//
+// The method next has all deadlines of a message. Call schedule or enter after changing a field.
+type lease struct {
+	*memsqs.Message
+	run *run
+	attempt
+
+	received time.Time
+	deadline time.Time
+	limit    time.Time     // the latest possible deadline
+	length   time.Duration // the visibility timeout of the receive or the latest renewal
+	outlook  *outlook      // nil until it is needed
+	failure  *failure      // nil until the attempt has failed
+
+	due   time.Time // of the next event
+	index int       // in leases.heap
+	event event
+
+	state      state
+	changing   bool // waits for a change of its visibility timeout, or for the answer
+	settling   bool // the answer to a call decides about the message, even after the deadline
+	inspecting bool // the outlook has been asked for
+	urgent     bool // must get its handler now, in spite of a pause, the Rate or a Batch
+}
+
+type state uint8
+
+const (
+	waiting    state = iota // for the end of a pause, or for the Rate
+	collecting              // waits in a Batch
+	blocked                 // waits for a handler that still has the message or its group
+	handling
+	failed // the policy decides what follows
+	deadLettering
+	deleting
+	releasing
+	over // deleted, released or lost
+)
+
+// An event is something that time does to a lease.
+type event uint8
+
+const (
+	timeOut   event = iota // the HandlerTimeout is over
+	interrupt              // the Grace is over
+	inspect                // other events need the outlook
+	hurry                  // the message cannot wait for its handler any longer
+	giveUp                 // the last attempt has not ended, and the lease is about to
+	renew
+	expire
+)
+
+// newLease returns the lease of a message that has just arrived. The state need not be locked.
+func (r *run) newLease(m *memsqs.Message, c *receiveCall, now time.Time) *lease {
+	l := &lease{Message: m, run: r, received: now, length: c.timeout}
+	l.attempt.init(l)
+	// The lease began during the receive. InvisibleUntil says when, unless the queue has another clock.
+	hidden := min(max(m.InvisibleUntil.Sub(now), c.timeout-now.Sub(c.began)), c.timeout)
+	l.deadline = now.Add(hidden)
+	l.limit = l.deadline.Add(r.leases.longest - c.timeout - min(c.began.Sub(c.first), attemptMemory))
+	return l
+}
+
+// begin adds a new lease to its run.
+func (l *lease) begin() {
+	r := l.run
+	l.due, l.event = l.next()
+	heap.Push(&r.leases.heap, l)
+	r.drain.track(l, time.Time{})
+	r.handlers.waiting = append(r.handlers.waiting, l)
+	if r.stop.err != nil {
+		l.lose(r.stop.err)
+	}
+}
+
+// next returns the next event and its time, which is zero if there is none.
+func (l *lease) next() (due time.Time, next event) {
+	at := func(t time.Time, e event) {
+		if !t.IsZero() && (due.IsZero() || t.Before(due)) {
+			due, next = t, e
+		}
+	}
+	stop := &l.run.stop
+	switch l.state {
+	case waiting, collecting:
+		switch {
+		case l.urgent:
+		case stop.begun:
+			at(stop.began, hurry)
+		case l.outlook != nil:
+			// Leave the handler its time before the lease or the message ends.
+			end := earliest(l.limit, l.outlook.expires)
+			at(end.Add(-min(end.Sub(l.received)/2, max(l.run.HandlerTimeout, 10*time.Minute))), hurry)
+		case !l.inspecting:
+			at(l.received.Add(time.Second), inspect)
+		}
+	case blocked, handling:
+		end := l.deadline
+		if !l.overdue {
+			end = l.limit
+			at(l.timeoutAt, timeOut)
+		}
+		if stop.begun && l.state == handling && l.ctx.Err() == nil {
+			at(latest(stop.graceEnd, l.lateEnd), interrupt)
+		}
+		switch margin := min(l.length/3, minCallTime); {
+		case l.outlook != nil && l.outlook.last:
+			at(end.Add(-margin), giveUp)
+		case !l.inspecting:
+			at(end.Add(-margin-lookupTime), inspect)
+		}
+	}
+	at(l.renewAt(), renew)
+	if !l.settling {
+		at(l.deadline, expire)
+	}
+	return due, next
+}
+
+// renewAt returns when to renew the lease: after a third of it. Zero means not at all.
+func (l *lease) renewAt() time.Time {
+	if l.changing || l.abandoned() {
+		return time.Time{}
+	}
+	return l.deadline.Add(-l.length * 2 / 3)
+}
+
+// abandoned reports whether the run lets the lease end.
+func (l *lease) abandoned() bool {
+	return l.overdue && (l.state == handling || l.state == blocked) || !l.deadline.Before(l.limit)
+}
+
+var (
+	errExpired  = errors.New("its visibility timeout has ended")
+	errNoReturn = errors.New("a handler has not returned in time")
+)
+
+// fire makes the next event happen.
+func (l *lease) fire(now time.Time) {
+	r := l.run
+	switch l.event {
+	case timeOut:
+		l.overdue = true
+		if l.state == handling {
+			l.parent.expire()
+		}
+	case interrupt:
+		l.cancel(ErrStopped)
+	case inspect:
+		r.policy.inspect(l)
+	case hurry:
+		l.urgent = true
+		if l.flush != nil {
+			l.flush()
+		}
+	case giveUp:
+		err := fmt.Errorf("%w: %w", ErrLeaseLost, errNoReturn)
+		l.cancel(err)
+		r.policy.fail(l, &failure{err: errNoReturn})
+	case renew:
+		for _, other := range r.leases.all() { // leases that are due soon share the call
+			if at := other.renewAt(); !at.IsZero() && at.Sub(now) <= other.length/6 {
+				other.changeLater()
+			}
+		}
+	case expire:
+		l.lose(errExpired)
+	}
+	l.schedule()
+}
+
+func (l *lease) enter(s state) {
+	l.state = s
+	l.schedule()
+}
+
+// schedule finds the next event.
+func (l *lease) schedule() {
+	if l.state == over {
+		return
+	}
+	before := l.due
+	if l.due, l.event = l.next(); !l.due.Equal(before) {
+		heap.Fix(&l.run.leases.heap, l.index)
+	}
+}
+
+// end removes the lease from its run. The message is back in the queue at the given time, or never
+// if the time is zero.
+func (l *lease) end(back time.Time) {
+	l.state = over
+	heap.Remove(&l.run.leases.heap, l.index)
+	l.run.drain.track(l, back)
+}
+
+// lose gives up a message that another receiver may have.
+func (l *lease) lose(why error) {
+	r := l.run
+	ranOut := !r.now.Before(l.deadline)
+	if ranOut && !l.abandoned() && l.state != releasing && l.length < 10*time.Second {
+		// The timeout may be too short for a queue that answers so slowly.
+		r.leases.length = max(r.leases.length, min(2*l.length, r.leases.longest))
+	}
+	level := slog.LevelWarn
+	if l.state == deadLettering {
+		level = slog.LevelError
+	}
+	l.end(l.deadline)
+	err := fmt.Errorf("%w: %w", ErrLeaseLost, why)
+	l.cancel(err)
+	r.report(func() {
+		r.log(level, "lease lost", l, "error", err)
+		if r.Hooks.LeaseLost != nil {
+			r.Hooks.LeaseLost(*l.Message, err)
+		}
+	})
+}
+
+// leases has the leases of a run that are not over.
+type leases struct {
+	heap    leaseHeap
+	length  time.Duration // the visibility timeout for receives and renewals
+	longest time.Duration // how long a message can be hidden after its receive; never changes
+}
+
+func (s *leases) init(c *Consumer) {
+	s.longest = min(cmp.Or(c.MaxVisibility, maxVisibility), maxVisibility-10*time.Second) // calls take time
+	s.length = cmp.Or(c.VisibilityTimeout, min(30*time.Second, s.longest))
+}
+
+// all returns a copy, because changes to a lease reorder the heap.
+func (s *leases) all() []*lease { return slices.Clone(s.heap) }
+
+func (s *leases) advance(now time.Time) time.Time {
+	for len(s.heap) > 0 {
+		l := s.heap[0]
+		if l.due.IsZero() || now.Before(l.due) {
+			return l.due
+		}
+		l.fire(now)
+	}
+	return time.Time{}
+}
+
+// A leaseHeap orders leases by their next event. It implements [heap.Interface].
+type leaseHeap []*lease
+
+func (h leaseHeap) Len() int { return len(h) }
+
+func (h leaseHeap) Less(i, j int) bool {
+	return !h[i].due.IsZero() && (h[j].due.IsZero() || h[i].due.Before(h[j].due))
+}
+
+func (h leaseHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *leaseHeap) Push(x any) {
+	l := x.(*lease)
+	l.index, *h = len(*h), append(*h, l)
+}
+
+func (h *leaseHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return l
+}

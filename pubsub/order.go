@@ -1,0 +1,91 @@
+package pubsub
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// An order makes concurrent calls of a topic reach all FIFO queues in the same order. A call joins
+// the lines of all its queues at one moment. Then each queue goes at its own speed.
+type order struct {
+	lines atomic.Value // of *lines, so that programs can copy a Topic
+}
+
+type lines struct {
+	mu    sync.Mutex // guards the map and its turns
+	turns map[stream][]*turn
+}
+
+// A stream is a message group in the queue of one subscription.
+type stream struct {
+	subscription int
+	group        string
+}
+
+// A turn is the place of a delivery in the lines of its streams.
+type turn struct {
+	streams []stream
+	lines   *lines // nil if the turn need not wait
+	behind  int    // lines in which it is not the first
+	first   chan struct{}
+}
+
+func (o *order) join(turns []*turn) {
+	if o.lines.Load() == nil {
+		o.lines.CompareAndSwap(nil, &lines{turns: make(map[stream][]*turn)})
+	}
+	l := o.lines.Load().(*lines)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range turns {
+		t.lines, t.first = l, make(chan struct{})
+		t.streams = slices.DeleteFunc(t.streams, func(s stream) (duplicate bool) {
+			line := l.turns[s]
+			if len(line) > 0 {
+				if line[len(line)-1] == t {
+					return true
+				}
+				t.behind++
+			}
+			l.turns[s] = append(line, t)
+			return false
+		})
+		if t.behind == 0 {
+			close(t.first)
+		}
+	}
+}
+
+// wait returns when t is the first in all its lines, or when ctx is done.
+func (t *turn) wait(ctx context.Context) {
+	if t.lines != nil {
+		select {
+		case <-t.first:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (t *turn) leave() {
+	l := t.lines
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range t.streams {
+		switch line := l.turns[s]; {
+		case len(line) == 1:
+			delete(l.turns, s)
+		case line[0] != t:
+			l.turns[s] = slices.DeleteFunc(line, func(other *turn) bool { return other == t })
+		default:
+			line[0], l.turns[s] = nil, line[1:]
+			if line[1].behind--; line[1].behind == 0 {
+				close(line[1].first)
+			}
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package pubsub_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestHandlersThatReturnTogetherShareAReceive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &distant{newBacklog(t, false, 0, 10000), 10 * time.Millisecond, 10 * time.Millisecond}
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: j.sleeper(0)})
+		time.Sleep(10 * time.Second)
+		require.NoError(t, stop())
+		require.Greater(t, len(j.of("begins")), 2000, "10 in 20 ms is the most; one receive for each would make 500")
+	})
+}
+
+// More receives than that would only wait for the same groups.
+func TestFewReceivesWhenThereAreFewGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var receives atomic.Int64
+		q := &tap{
+			Receiver:  &distant{newBacklog(t, true, 5, 5000), 10 * time.Millisecond, 10 * time.Millisecond},
+			onReceive: func(memsqs.ReceiveInput) error { receives.Add(1); return nil },
+		}
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: q, Concurrency: 200, Handler: j.sleeper(50 * time.Millisecond)})
+		time.Sleep(10 * time.Second)
+		require.NoError(t, stop())
+		handled := len(j.of("begins"))
+		require.Greater(t, handled, 500, "one per group in 90 ms")
+		require.Less(t, int(receives.Load()), 2*handled)
+	})
+}
+
+func TestOneReceivePerMessageWhenMessagesAreRare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		var receives atomic.Int64
+		stop := start(t, &pubsub.Consumer{
+			Queue: &tap{
+				Receiver:  &distant{q, 10 * time.Millisecond, 10 * time.Millisecond},
+				onReceive: func(memsqs.ReceiveInput) error { receives.Add(1); return nil },
+			},
+			Handler: newJournal().sleeper(50 * time.Millisecond), Concurrency: 200,
+		})
+		for range 100 {
+			send(t, q, "m")
+			time.Sleep(300 * time.Millisecond)
+		}
+		require.NoError(t, stop())
+		require.LessOrEqual(t, receives.Load(), int64(105))
+	})
+}
+
+func TestNoMessagesAreReceivedThatCannotBeDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newBacklog(t, false, 0, 1000)
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{
+			Queue:   &tap{Receiver: q, onDelete: func([]string) error { return errors.New("no permission") }},
+			Handler: j.sleeper(0), Concurrency: 20,
+		})
+		j.until(t, 600)
+		require.LessOrEqual(t, len(j.of("begins")), 50)
+		require.NoError(t, stop())
+		require.Less(t, time.Since(j.start), 626*time.Second)
+	})
+}
+
+func TestFailedReceivesAreRepeatedAfterPausesThatGrow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		j := newJournal()
+		hooks := j.hooks()
+		var pauses []time.Duration
+		hooks.QueueError = func(err error, pause time.Duration) {
+			require.Equal(t, errThrottled, err)
+			pauses = append(pauses, pause)
+		}
+		stop := start(t, &pubsub.Consumer{
+			Queue: &tap{Receiver: q, onReceive: func(memsqs.ReceiveInput) error {
+				if len(pauses) < 10 {
+					return errThrottled
+				}
+				return nil
+			}},
+			Handler: j.sleeper(0), Hooks: hooks,
+		})
+		send(t, q, "a")
+		j.until(t, 120)
+		require.NoError(t, stop())
+		require.Len(t, pauses, 10)
+		for i, pause := range pauses {
+			most := min(200*time.Millisecond<<i, 20*time.Second)
+			require.LessOrEqual(t, pause, most)
+			require.GreaterOrEqual(t, pause, most/2)
+		}
+		require.Len(t, j.of("deleted"), 1)
+	})
+}
+
+func TestQueueThatDoesNotWaitIsAskedOncePerSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJournal()
+		receives := 0
+		stop := start(t, &pubsub.Consumer{
+			Queue: &tap{Receiver: newQueue(t, memsqs.Config{}), onReceive: func(in memsqs.ReceiveInput) error {
+				receives++
+				*in.WaitTime = 0
+				return nil
+			}},
+			Handler: j.sleeper(0),
+		})
+		j.until(t, 59.5)
+		require.NoError(t, stop())
+		require.Equal(t, 60, receives)
+	})
+}
+
+func TestInFlightLimitOfTheQueueIsNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{MaxInFlight: 2})
+		send(t, q, "a", "b", "c")
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: j.sleeper(30 * time.Second), Hooks: j.hooks()})
+		j.until(t, 100)
+		require.NoError(t, stop())
+		require.Equal(t, []string{"60 deleted c"}, j.of("deleted")[2:])
+		require.Empty(t, j.of("queueError"))
+	})
+}
+
+// A stalling queue does not answer its third receive.
+type stalling struct {
+	tap
+	receives int
+}
+
+func (q *stalling) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	if q.receives++; q.receives == 3 {
+		return nil, hang(ctx)
+	}
+	return q.tap.Receive(ctx, in)
+}
+
+func TestMessageDoesNotWaitForTheNextReceive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newFIFOQueue(t, memsqs.Config{})
+		send(t, q, "a:1", "b:2", "c:3")
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: &stalling{tap: tap{Receiver: q}}, Handler: j.sleeper(0)})
+		j.until(t, 1)
+		require.Equal(t, []string{"0 begins a:1", "0 begins b:2"}, j.of("begins"))
+		require.NoError(t, stop())
+	})
+}

@@ -1,0 +1,236 @@
+package pubsub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// maxTrying is how long a message to a FIFO queue is tried. SQS remembers a deduplication id
+// for 5 minutes, and the last call can take maxCallTime.
+const maxTrying = 4 * time.Minute
+
+// A publishing is a call of PublishAll.
+type publishing struct {
+	*Publisher
+	ctx       context.Context
+	fifo      bool
+	inProcess bool
+	limit     *memsqs.Limit // nil if there is none, or if it is not known
+
+	results []memsqs.SendResult
+	failed  map[int]error // by index
+	groups  [][]*outgoing // what is left of each group; first those with a message to try again
+	broken  int           // calls in a row that failed as a whole
+	singles int           // how many calls must have one message, because a batch was refused
+	full    bool          // the queue has stayed full for all attempts of a message, and since
+}
+
+type outgoing struct {
+	memsqs.SendInput
+	index    int
+	unsure   time.Time // the first try that may have taken effect
+	failures int
+	err      error // of the latest call
+	accepted bool
+}
+
+// publish is PublishAll that returns the errors by index.
+func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, map[int]error) {
+	s := &publishing{Publisher: p, ctx: ctx, results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
+	if err := p.check(ctx); err != nil {
+		for i := range in {
+			s.failed[i] = err
+		}
+		return s.results, s.failed
+	}
+	q, inProcess := unwrap(p.Queue).(memsqs.AnyQueue)
+	if s.fifo, s.inProcess = isFIFO(p.Queue), inProcess; inProcess && len(in) > 1 {
+		s.limit = q.Config().Limit
+	}
+	byID := make(map[string]int) // indexes of s.groups
+	for i := range in {
+		m, err := p.address(in[i], s.fifo)
+		if err != nil {
+			s.failed[i] = err
+			continue
+		}
+		g, ok := byID[m.GroupID]
+		if !ok || !s.fifo {
+			g = len(s.groups)
+			byID[m.GroupID] = g
+			s.groups = append(s.groups, nil)
+		}
+		s.groups[g] = append(s.groups[g], &outgoing{SendInput: m, index: i})
+	}
+
+	for len(s.groups) > 0 {
+		if err := s.step(); err != nil { // another call would fail, too
+			for _, g := range s.groups {
+				s.fail(g, err, err)
+			}
+			break
+		}
+	}
+	return s.results, s.failed
+}
+
+// fail gives up messages, with one error for the first and another for the rest.
+func (s *publishing) fail(messages []*outgoing, first, rest error) {
+	for _, m := range messages {
+		s.failed[m.index], first = first, rest
+	}
+}
+
+// next returns the messages of the next call, which come from the first n groups. It takes one of
+// each: with two messages of a group, SQS could fail the first and accept the second.
+func (s *publishing) next() (call []*outgoing, n int) {
+	most, size := maxBatchEntries, 0
+	if s.singles > 0 {
+		most = 1
+		s.singles--
+	}
+	for i, g := range s.groups {
+		if !s.FillCalls {
+			g = g[:1]
+		}
+		for _, m := range g {
+			size += m.Size()
+			if len(call) > 0 && (len(call) == most || size > maxBatchSize || s.tooLate(m, 0) || s.limit != nil && !s.limit.Fits(len(call)+1, size)) {
+				return call, n
+			}
+			call, n = append(call, m), i+1
+		}
+	}
+	return call, n
+}
+
+// tooLate reports whether another try after a pause could put m into a FIFO queue twice.
+func (s *publishing) tooLate(m *outgoing, pause time.Duration) bool {
+	return s.fifo && !m.unsure.IsZero() && pause > maxTrying-time.Since(m.unsure)
+}
+
+// step makes a call, and waits until the next one. It returns an error if there is no point in
+// another call.
+func (s *publishing) step() error {
+	if err := s.ctx.Err(); err != nil {
+		return err
+	}
+	if s.tooLate(s.groups[0][0], 0) { // it has waited behind other messages
+		return s.settle(nil, 1)
+	}
+	call, n := s.next()
+	began := time.Now()
+	results, err := s.send(call)
+	batch, partly := errors.AsType[*memsqs.BatchError](err)
+	switch {
+	case err == nil || partly:
+		s.broken = 0
+	case s.ctx.Err() != nil:
+		return s.ctx.Err()
+	case isClosed(s.Queue, err):
+		return err
+	case isRefusal(err) || errors.Is(err, memsqs.ErrQueueFull):
+		s.broken = 0
+		if len(call) > 1 { // the queue may accept some of the messages
+			s.singles = len(call)
+			return nil
+		}
+	case isRetryable(err):
+		if s.broken++; s.broken == s.attempts() {
+			return gaveUp(s.broken, err)
+		}
+	default: // such as a lack of permission
+		return err
+	}
+	for i, m := range call {
+		if m.err = err; partly {
+			m.err = batch.Failed[i]
+		}
+		if m.err == nil {
+			m.accepted, s.full = true, false
+			if i < len(results) {
+				s.results[m.index] = results[i]
+			}
+			continue
+		}
+		m.failures++
+		if m.unsure.IsZero() && !errors.Is(m.err, memsqs.ErrQueueFull) {
+			m.unsure = began
+		}
+	}
+	return s.settle(call, n)
+}
+
+func (s *publishing) send(call []*outgoing) ([]memsqs.SendResult, error) {
+	ctx := s.ctx
+	if !s.inProcess {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, maxCallTime)
+		defer cancel()
+	}
+	if len(call) == 1 {
+		result, err := s.Queue.Send(ctx, call[0].SendInput)
+		return []memsqs.SendResult{result}, err
+	}
+	in := make([]memsqs.SendInput, len(call))
+	for i, m := range call {
+		in[i] = m.SendInput
+	}
+	return s.Queue.SendBatch(ctx, in)
+}
+
+// canRetry reports whether a message that has failed has an attempt left. While a queue stays full,
+// each message gets one attempt, because it may be small enough.
+func (s *publishing) canRetry(m *outgoing) bool {
+	return isRetryable(m.err) && m.failures < s.attempts() && !(s.full && errors.Is(m.err, memsqs.ErrQueueFull))
+}
+
+// settle decides what happens to the first n groups after a call, and waits until the next call.
+func (s *publishing) settle(call []*outgoing, n int) error {
+	var pause time.Duration
+	var cause error
+	for _, m := range call {
+		if m.err != nil && s.canRetry(m) {
+			pause, cause = max(pause, s.backoff(m.failures)), m.err
+		}
+	}
+	var again, others [][]*outgoing
+	for _, g := range s.groups[:n] {
+		for len(g) > 0 && g[0].accepted {
+			g = g[1:]
+		}
+		if len(g) == 0 {
+			continue
+		}
+		m := g[0]
+		if m.err != nil && s.FillCalls {
+			g = slices.DeleteFunc(g, func(m *outgoing) bool { return m.accepted })
+		}
+		switch {
+		case m.err == nil:
+			others = append(others, g)
+		case !isRetryable(m.err):
+			s.fail(g, m.err, ErrHeldBack)
+		case s.canRetry(m) && !s.tooLate(m, pause):
+			again = append(again, g)
+		default:
+			s.full = s.full || errors.Is(m.err, memsqs.ErrQueueFull)
+			s.fail(g, gaveUp(m.failures, m.err), ErrHeldBack)
+		}
+	}
+	s.groups = append(s.groups[n-len(again):], others...)
+	copy(s.groups, again)
+	if len(again) > 0 && !sleep(s.ctx, pause) {
+		return fmt.Errorf("%w before another try, after: %w", s.ctx.Err(), cause)
+	}
+	return nil
+}
+
+func gaveUp(attempts int, err error) error {
+	return fmt.Errorf("pubsub: gave up after %d attempts: %w", attempts, err)
+}

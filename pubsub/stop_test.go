@@ -1,0 +1,181 @@
+package pubsub_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestGraceIsHowLongHandlersCanContinue(t *testing.T) {
+	for name, tt := range map[string]struct {
+		grace, takes time.Duration
+		want         []string
+	}{
+		"in time":  {0, 20 * time.Second, []string{"20 handled a", "20 deleted a"}},
+		"too long": {0, time.Hour, []string{"21 interrupted a: pubsub: the consumer stops", "21 failed a: interrupted", "21 released a for 0s"}},
+		"no grace": {-1, time.Hour, []string{"1 interrupted a: pubsub: the consumer stops", "1 failed a: interrupted", "1 released a for 0s"}},
+		"longer":   {time.Minute, 40 * time.Second, []string{"40 handled a", "40 deleted a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newQueue(t, memsqs.Config{})
+				send(t, q, "a")
+				j := newJournal()
+				stop := start(t, &pubsub.Consumer{Queue: q, Hooks: j.hooks(), Grace: tt.grace, Handler: func(ctx context.Context, m memsqs.Message) error {
+					select {
+					case <-time.After(tt.takes):
+						return nil
+					case <-ctx.Done():
+						j.add("interrupted %s: %v", m.Body, context.Cause(ctx))
+						return errors.New("interrupted")
+					}
+				}})
+				j.until(t, 1)
+				require.NoError(t, stop())
+				require.Equal(t, tt.want, j.lines[1:])
+			})
+		})
+	}
+}
+
+func TestRunWaitsForHandlersThatIgnoreTheirContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, "a")
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: j.sleeper(10 * time.Minute), Hooks: j.hooks()})
+		j.until(t, 1)
+		require.NoError(t, stop())
+		require.Equal(t, []string{"600 deleted a"}, j.of("deleted"))
+		require.EqualValues(t, 1, q.Stats().Received, "and extends their visibility timeouts")
+	})
+}
+
+// Each message can be received only once here. So a message that was given back unhandled, or whose
+// receive was cancelled, would become a dead letter.
+func TestStopLosesNoMessage(t *testing.T) {
+	for _, fifo := range []bool{false, true} {
+		for _, latency := range []time.Duration{0, time.Millisecond, 50 * time.Millisecond} {
+			synctest.Test(t, func(t *testing.T) {
+				var q, dead memsqs.AnyQueue = newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{})
+				if fifo {
+					q, dead = newFIFOQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})
+				}
+				require.NoError(t, q.Configure(func(cfg *memsqs.Config) {
+					cfg.DeadLetterQueue, cfg.MaxReceiveCount = dead, 1
+				}))
+				var handled atomic.Int64
+				c := &pubsub.Consumer{Queue: q, Concurrency: 5, Handler: func(context.Context, memsqs.Message) error {
+					time.Sleep(3 * time.Millisecond)
+					handled.Add(1)
+					return nil
+				}}
+				if latency > 0 {
+					c.Queue = &distant{q, latency, latency}
+				}
+				for i := range 1000 {
+					for g := range 3 {
+						if fifo {
+							send(t, q, fmt.Sprint("g", g, ":m"))
+						} else {
+							send(t, q, "m")
+						}
+					}
+					stop := start(t, c)
+					time.Sleep(time.Duration(i%100) * (100*time.Microsecond + latency/20))
+					require.NoError(t, stop())
+				}
+				c.Queue = q
+				require.NoError(t, c.Drain(t.Context()))
+				require.Zero(t, dead.Stats().Messages)
+				require.EqualValues(t, 3000, handled.Load())
+			})
+		}
+	}
+}
+
+func TestStoppedRunReceivesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		stop := start(t, &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)})
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		require.NoError(t, stop())
+		require.Zero(t, time.Since(began), "a long poll does not hold it up")
+		send(t, q, "a")
+
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		c := &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}
+		for range 100 {
+			require.NoError(t, c.Run(ctx))
+			require.ErrorIs(t, c.Drain(ctx), context.Canceled)
+		}
+		require.Zero(t, q.Stats().Received)
+	})
+}
+
+func TestQueueThatRefusesCallsEndsRun(t *testing.T) {
+	t.Run("closed", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			q := newFIFOQueue(t, memsqs.Config{})
+			send(t, q, "g:a", "g:b")
+			j := newJournal()
+			ended := make(chan error, 1)
+			c := &pubsub.Consumer{Queue: q, Hooks: j.hooks(), Handler: func(ctx context.Context, m memsqs.Message) error {
+				<-ctx.Done()
+				require.ErrorIs(t, context.Cause(ctx), pubsub.ErrLeaseLost)
+				require.ErrorIs(t, context.Cause(ctx), memsqs.ErrClosed)
+				time.Sleep(time.Second)
+				return nil
+			}}
+			go func() { ended <- c.Run(t.Context()) }()
+			j.until(t, 5)
+			require.NoError(t, q.Close())
+			require.ErrorIs(t, <-ended, memsqs.ErrClosed)
+			require.Equal(t, []string{"5 queueError memsqs: queue is closed", "6 handled g:a"}, j.of("queueError", "handled"))
+		})
+	})
+	t.Run("outside of its bubble", func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		synctest.Test(t, func(t *testing.T) {
+			err := (&pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}).Run(t.Context())
+			require.ErrorContains(t, err, "synctest bubble")
+		})
+	})
+	t.Run("deletes", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			q := newQueue(t, memsqs.Config{})
+			send(t, q, "a")
+			gone := &memsqs.Error{Code: memsqs.ErrClosed}
+			began := time.Now()
+			err := (&pubsub.Consumer{
+				Queue:   &tap{Receiver: q, onDelete: func([]string) error { return gone }},
+				Handler: newJournal().sleeper(time.Second),
+			}).Run(t.Context())
+			require.ErrorIs(t, err, gone)
+			require.Equal(t, time.Second, time.Since(began))
+		})
+	})
+}
+
+func TestStopDoesNotWaitForAFullDeadLetterQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := newQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{Limit: &memsqs.Limit{MaxMessages: 1, Wait: true}})
+		send(t, q, "a")
+		send(t, dead, "g:full")
+		j := newJournal()
+		runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: dead, MaxReceiveCount: 1, Grace: time.Second, VisibilityTimeout: time.Hour, Handler: j.failing(1, errThrottled)}, time.Second)
+		require.Equal(t, 5*time.Second, time.Since(j.start))
+		require.Equal(t, []string{"a"}, bodies(q))
+	})
+}
