@@ -90,9 +90,6 @@ func bodyRefs(batch []*message) *[maxReceiveMessages]bodyRef {
 // loadAll returns the messages of d with their bodies, except those that are gone. The queue must
 // not be locked.
 func (q *core) loadAll(d delivery) ([]Message, error) {
-	if d.bodies == nil {
-		return d.msgs, nil
-	}
 	msgs := d.msgs[:0]
 	for i, msg := range d.msgs {
 		var err error

@@ -295,10 +295,11 @@ func (l *Limit) reclaim() time.Duration {
 // use uses the room for a message that is now in the queue. If the message had no reservation, because it was a
 // duplicate until just now, left becomes negative, and release corrects that. A queue that a journal has closed during
 // a batch uses no room.
-func (r *reservation) use(u usage) {
+func (r *reservation) use(m *message) {
 	if r == nil {
 		return
 	}
+	u := m.usage()
 	r.account.limit.mu.Lock()
 	defer r.account.limit.mu.Unlock()
 	if r.account.limit.accounts[r.account] {

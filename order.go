@@ -3,9 +3,9 @@ package memsqs
 // An order has the visible messages of a queue, and says which one comes next. It knows nothing else
 // of its queue, whose mutex guards it.
 //
-// Not every visible message is a candidate for the next receive. In a FIFO queue, only the head of a
-// message group is: see fifo.go. In a standard queue, only the first message of a quiet tenant is, and
-// each message without a tenant: see fair.go. The candidate that has been visible for longest wins.
+// A receive gets the candidate that has been visible for longest. In a FIFO queue, the candidates are
+// the heads of the message groups: see fifo.go. In a standard queue, they are the messages without a
+// tenant, and the first message of each quiet tenant: see fair.go.
 //
 // Messages that were interrupted by a crash come before the others, but one at a time, because
 // one of them may have caused the crash.

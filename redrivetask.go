@@ -73,10 +73,17 @@ func (r *Redrive) end(ctx context.Context, err error) {
 // run moves the messages that can move now, up to a limit. Then it ends the redrive, or sets a
 // timer for the rest.
 func (r *Redrive) run(ctx context.Context) {
+	if finished, err := r.step(); finished {
+		r.end(ctx, err)
+	}
+}
+
+// step is the part of run that needs r.mu.
+func (r *Redrive) step() (finished bool, err error) {
 	r.mu.Lock()
-	if r.stopped { // by Stop, just after the timer fired
-		r.mu.Unlock()
-		return
+	defer r.mu.Unlock()
+	if r.stopped {
+		return false, nil // by Stop, just after the timer fired
 	}
 	again := func() { r.run(context.Background()) }
 	for {
@@ -91,9 +98,7 @@ func (r *Redrive) run(ctx context.Context) {
 		switch {
 		case err != nil || !more && len(r.blocked) == 0:
 			r.stopped = true
-			r.mu.Unlock()
-			r.end(ctx, err)
-			return
+			return true, err
 		case !more: // only messages in flight and behind them are left: try again in a second
 			r.next = beginning
 			clear(r.blocked)
@@ -106,8 +111,7 @@ func (r *Redrive) run(ctx context.Context) {
 		default:
 			r.timer = time.AfterFunc(0, again) // so that StartRedrive returns
 		}
-		r.mu.Unlock()
-		return
+		return false, nil
 	}
 }
 
