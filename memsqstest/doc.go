@@ -1,6 +1,8 @@
 // Package memsqstest helps you to test code that receives messages from Amazon SQS, or from a [memsqs.Queue].
 //
-// This test checks that a worker deletes its message in the end, although the first delete fails:
+// [CheckConsumer] finds the usual bugs of a consumer in one call.
+//
+// You can also write your own tests. This one checks that a worker deletes its message in the end, although the first delete fails:
 //
 //	func TestFailedDelete(t *testing.T) {
 //		synctest.Test(t, func(t *testing.T) {
@@ -14,7 +16,12 @@
 //
 // If a test fails, its log shows what has happened to each message.
 //
-// To test code that uses the AWS SDK, call awssqstest.ClientOf(t, q): it returns a real client of the SDK, whose calls go to q.
+// The worker needs no change:
+//
+//   - For the AWS SDK v2, awssqstest.ClientOf and awssqstest.Config lead to q.
+//   - For the SDK v1, use [HTTPClient].
+//   - For a program that builds its client inside or cannot run in a bubble, use [Serve].
+//   - For a Lambda handler, use [Queue.RunLambda].
 //
 // docs/testing.md is a guide with tests to copy.
 //

@@ -15,7 +15,7 @@ const (
 	Empty = fault.Empty
 
 	// Duplicate delivers messages twice. The receive succeeds, and the next receive returns the same messages again, even if
-	// they have been deleted. FIFO queues ignore it.
+	// they have been deleted. So they can arrive after WaitEmpty has returned. FIFO queues ignore it.
 	Duplicate = fault.Duplicate
 
 	// Reorder makes a receive return a later message first. FIFO queues ignore it.
@@ -48,8 +48,11 @@ func (q *Queue) Fail(n int, operation string, failure error) (stop func()) {
 	return q.fail(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1})
 }
 
-// FailRandomly makes a share of all calls of an operation fail, until stop is called. An empty operation means all. The same
-// seed makes the same calls fail.
+// FailRandomly makes a share of all calls of an operation fail, until stop is called. An empty operation means all.
+//
+// The seed decides what happens to the first, the second and each later call of an operation. It
+// does not decide which goroutine makes that call, the ids of messages, or the program's own random
+// numbers. So a seed repeats a run exactly only if the program makes its calls in the same order.
 //
 //	q.FailRandomly(seed, 0.1, "", memsqstest.Any) // a tenth of all calls
 func (q *Queue) FailRandomly(seed uint64, share float64, operation string, failure error) (stop func()) {

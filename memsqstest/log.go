@@ -20,12 +20,14 @@ type log struct {
 	mu      sync.Mutex // guards the fields below
 	events  []event
 	changed chan struct{} // is closed by the next event; nil if nobody waits
+	changes int           // counts the changes to messages
+	calls   calls
 }
 
 // An event is a change to a message, or a call that has failed.
 type event struct {
 	memsqs.Event
-	times  int           // how often in a row, if it is an extension
+	times  int           // how often in a row, if it is an extension or a failure
 	at     time.Duration // since the start of the log
 	id     string
 	body   string
@@ -36,10 +38,12 @@ type event struct {
 
 // The events that only the log has. The last two are two kinds of memsqs.EventVisibilityChanged.
 const (
-	eventTimedOut memsqs.Event = "timed out"
-	eventFailure  memsqs.Event = "failure"
-	eventExtended memsqs.Event = "extended"
-	eventReleased memsqs.Event = "released"
+	eventTimedOut  memsqs.Event = "timed out"
+	eventFailure   memsqs.Event = "failure"
+	eventDuplicate memsqs.Event = "duplicate"
+	eventNote      memsqs.Event = "note"
+	eventExtended  memsqs.Event = "extended"
+	eventReleased  memsqs.Event = "released"
 )
 
 func newLog(q memsqs.AnyQueue) *log {
@@ -80,12 +84,40 @@ func (l *log) Write(c *memsqs.Change) error {
 
 // failure notes that a call fails on demand.
 func (l *log) failure(operation string, failure error) {
-	l.add(event{Event: eventFailure, at: l.now().Sub(l.start), detail: fmt.Sprintf("%s: %v", operation, failure)})
+	l.add(event{Event: eventFailure, times: 1, at: l.now().Sub(l.start), detail: fmt.Sprintf("%s: %v", operation, failure)})
+}
+
+// note adds something that has happened outside the queue.
+func (l *log) note(format string, args ...any) {
+	l.add(event{Event: eventNote, at: l.now().Sub(l.start), detail: fmt.Sprintf(format, args...)})
+}
+
+// Duplicated is called for the second delivery of a [Duplicate].
+func (l *log) Duplicated(m memsqs.Message) {
+	l.add(event{Event: eventDuplicate, at: l.now().Sub(l.start), id: m.ID, body: m.Body, group: m.GroupID, detail: "delivered once more"})
+}
+
+// changeCount returns a number that grows with each change to a message.
+func (l *log) changeCount() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.changes
 }
 
 func (l *log) add(e event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if n := len(l.events); n > 0 && e.Event == eventFailure && l.events[n-1].detail == e.detail {
+		l.events[n-1].times++ // a loop must not push everything else out of the log
+		return
+	}
+	if e.id != "" {
+		l.changes++
+	}
+	if e.Event == memsqs.EventReceived {
+		l.calls.received, l.calls.receivedAt = true, e.at
+		l.calls.longestLease = max(l.calls.longestLease, e.due-e.at)
+	}
 	l.events = append(l.events, e)
 	if l.changed != nil {
 		close(l.changed)
@@ -169,7 +201,7 @@ func (l *log) String() string {
 		if until, ok := next[e.id]; e.due > 0 && (ok && e.due <= until || !ok && e.due <= end) {
 			events = append(events, event{Event: eventTimedOut, at: e.due, id: e.id, body: e.body, group: e.group})
 		}
-		if e.id != "" {
+		if e.id != "" && e.Event != eventDuplicate {
 			next[e.id] = e.at
 		}
 	}
@@ -190,16 +222,24 @@ func (l *log) String() string {
 		fmt.Fprintf(&b, "  … %d earlier events\n", hidden)
 		events = events[hidden:]
 	}
+	shown := make(map[string]bool)
 	for _, e := range events {
 		message := ""
 		if e.id != "" {
-			message = fmt.Sprintf("%.40q", e.body)
+			limit := 1000 // the first line of a message has the body, and the others a reminder
+			if shown[e.id] {
+				limit = 48
+			}
+			shown[e.id] = true
+			message = fmt.Sprintf("%.8s %s", e.id, quote(e.body, limit))
 			if l.queue.FIFO() {
 				message += " of group " + e.group
 			}
 			message += "  "
 		}
-		if e.times > 1 {
+		if e.times > 1 && e.Event == eventFailure {
+			e.detail += fmt.Sprintf(" (%d times)", e.times)
+		} else if e.times > 1 {
 			e.detail = fmt.Sprintf("%d times, now %s", e.times, e.detail)
 		}
 		line := fmt.Sprintf("%9s  %-11s  %s", short(e.at), e.Event, message)
@@ -207,7 +247,21 @@ func (l *log) String() string {
 	}
 	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
 	fmt.Fprintf(&b, "%9s  now: %s", short(l.now().Sub(l.start)), state)
+	for _, line := range l.diagnosis() {
+		fmt.Fprintf(&b, "\n%9s  %s", "", line)
+	}
 	return b.String()
+}
+
+// quote quotes a body. If it has more than limit characters, quote leaves out the middle.
+func quote(body string, limit int) string {
+	if r := []rune(body); len(r) > limit {
+		body = string(r[:limit/2]) + "…" + string(r[len(r)-limit/2:])
+	}
+	if strings.Contains(body, `"`) {
+		return fmt.Sprintf("%#q", body)
+	}
+	return fmt.Sprintf("%q", body)
 }
 
 // mergeExtensions leaves only the last one of several extensions of a visibility timeout, of which there can be many.

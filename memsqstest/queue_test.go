@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -35,6 +36,8 @@ func (r *recorder) Log(args ...any) {
 	fmt.Fprintln(&r.output, args...)
 }
 
+func (r *recorder) Logf(format string, args ...any) { r.Log(fmt.Sprintf(format, args...)) }
+
 func (r *recorder) Error(args ...any) {
 	r.Log(args...)
 	r.failed = true
@@ -61,7 +64,7 @@ func failure(t *testing.T, test func(t testing.TB)) string {
 		}()
 		test(r)
 	}()
-	for _, f := range r.cleanups {
+	for _, f := range slices.Backward(r.cleanups) {
 		f()
 	}
 	require.True(t, r.failed, "the test must fail")
@@ -90,11 +93,13 @@ func bodies(msgs []memsqs.Message) []string {
 
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var ids *strings.Replacer
 		output := failure(t, func(tb testing.TB) {
 			dead := memsqstest.NewQueue(t, memsqs.Config{Name: "dead"})
 			q := memsqstest.NewQueue(tb, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 2})
 			q.Put("a", "b")
 			msgs := receive(t, q)
+			ids = strings.NewReplacer(msgs[0].ID[:8], "ID-a", msgs[1].ID[:8], "ID-b")
 			q.Fail(1, "DeleteMessage", memsqstest.LostAnswer)
 			require.Error(t, q.Delete(t.Context(), msgs[0].ReceiptHandle))
 			for _, hide := range []time.Duration{30 * time.Second, 70 * time.Second} {
@@ -108,19 +113,19 @@ func TestLog(t *testing.T) {
 		})
 		require.Equal(t, `wrong
 what happened in queue orders:
-       0s  sent         "a"
-       0s  sent         "b"
-       0s  received     "a"  receive 1, hidden until 30s
-       0s  received     "b"  receive 1, hidden until 30s
+       0s  sent         ID-a "a"
+       0s  sent         ID-b "b"
+       0s  received     ID-a "a"  receive 1, hidden until 30s
+       0s  received     ID-b "b"  receive 1, hidden until 30s
        0s  failure      DeleteMessage: LostAnswer: the test makes the answer of this call get lost
-       0s  deleted      "a"
-      20s  extended     "b"  2 times, now hidden until 1m30s
-    1m30s  timed out    "b"
-    1m40s  received     "b"  receive 2, hidden until 2m10s
-    1m40s  released     "b"
-    1m40s  moved        "b"  to dead
+       0s  deleted      ID-a "a"
+      20s  extended     ID-b "b"  2 times, now hidden until 1m30s
+    1m30s  timed out    ID-b "b"
+    1m40s  received     ID-b "b"  receive 2, hidden until 2m10s
+    1m40s  released     ID-b "b"
+    1m40s  moved        ID-b "b"  to dead
     1m40s  now: the queue is empty
-`, output)
+`, ids.Replace(output))
 	})
 }
 

@@ -25,7 +25,7 @@ var rules = []rule{
 		in.TraceHeader = "Root=1-5759e988-bd862e3fe1be46a994272793"
 		in.Attributes = map[string]memsqs.Attribute{
 			"text":   {DataType: "String.json", StringValue: " {}\r\n"},
-			"number": {DataType: "Number", StringValue: "007.50"},
+			"number": {DataType: "Number", StringValue: "7.5"},
 			"bytes":  {DataType: "Binary", BinaryValue: []byte{0, 0xff, '\n'}},
 		}
 		sent := q.sendInput(in)

@@ -28,6 +28,7 @@ type watched struct {
 	late    string    // warnings
 	twice   string
 	loop    string
+	lambda  []string
 }
 
 type failing = fault.Queue // so that a Queue has no exported fields
@@ -38,6 +39,19 @@ type lease struct {
 	key        string // of latest
 	start, end time.Time
 }
+
+// Send does what [memsqs.Queue.Send] does. Unlike [Queue.Put], it can fail on demand.
+func (q *watched) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	return q.failing.Send(ctx, in)
+}
+
+// SendBatch does what [memsqs.Queue.SendBatch] does.
+func (q *watched) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
+	return q.failing.SendBatch(ctx, in)
+}
+
+// Purge does what [memsqs.Queue.Purge] does.
+func (q *watched) Purge(ctx context.Context) error { return q.failing.Purge(ctx) }
 
 // Receive does what [memsqs.Queue.Receive] does.
 func (q *watched) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
@@ -70,6 +84,18 @@ func (q *watched) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs
 	return msgs, err
 }
 
+// latestHandle returns the latest receipt handle of a message, or "" if it is not known.
+func (q *watched) latestHandle(id string) string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, l := range q.latest {
+		if l.ID == id {
+			return l.ReceiptHandle
+		}
+	}
+	return ""
+}
+
 // used is called when the program uses a receipt handle.
 func (q *watched) used(receiptHandle string) {
 	now := q.log.now()
@@ -79,9 +105,9 @@ func (q *watched) used(receiptHandle string) {
 	if !ok || !now.After(l.end) {
 		return
 	}
-	q.late = fmt.Sprintf("message %.40q was still being handled %s after its visibility timeout had ended; extend the timeout while the handler runs", l.Body, short(now.Sub(l.end)))
+	q.late = fmt.Sprintf("message %s was still being handled %s after its visibility timeout had ended; extend the timeout while the handler runs", quote(l.Body, 100), short(now.Sub(l.end)))
 	if other := q.latest[l.key]; other.ReceiptHandle != receiptHandle && !other.start.Before(l.end) {
-		what := fmt.Sprintf("message %.40q was", l.Body)
+		what := fmt.Sprintf("message %s was", quote(l.Body, 100))
 		if q.FIFO() {
 			what = fmt.Sprintf("message group %q was", l.GroupID)
 		}
@@ -146,7 +172,8 @@ func (q *watched) ChangeVisibilityBatch(ctx context.Context, changes []memsqs.Vi
 //
 //   - It has used a receipt handle after the visibility timeout, when another receiver could have had the message.
 //   - Two receivers have handled a message, or a FIFO group, at the same time.
-//   - It receives in a loop without a wait time.
+//   - It receives in a loop without a wait time, or repeats a fruitless call without a pause.
+//   - A Lambda handler has reported failures in a way that AWS does not accept.
 //   - All messages of a FIFO queue have the same group, so they are handled one by one.
 //   - The dead-letter queue has a shorter retention than the queue. Dead letters can be gone before anyone sees them.
 //   - You have planned a failure with [Queue.Fail], but the program has never made such a call.
@@ -162,11 +189,12 @@ func (q *Queue) CheckWarnings() {
 func (q *Queue) warnings() []string {
 	var all []string
 	q.mu.Lock()
-	for _, w := range []string{q.late, q.twice, q.loop} {
+	for _, w := range []string{q.late, q.twice, cmp.Or(q.loop, q.log.callSummary().loop)} {
 		if w != "" {
 			all = append(all, w)
 		}
 	}
+	all = append(all, q.lambda...)
 	q.mu.Unlock()
 
 	if n, group := q.log.onlyGroup(); n >= 10 && q.FIFO() {

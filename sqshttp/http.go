@@ -118,7 +118,7 @@ func (s *Server) Do(r *http.Request) (*http.Response, error) {
 	if r.URL == nil {
 		return nil, errors.New("sqshttp: the request has no URL")
 	}
-	resp, err := s.answer(r)
+	resp, err := s.answerInProcess(r)
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +169,7 @@ func (c *call) answer() (*http.Response, error) {
 	} else {
 		err = nil
 	}
+	c.record(out, refused)
 	level, result := slog.LevelDebug, "ok"
 	if refused != nil {
 		level, result = slog.LevelInfo, refused.Error()

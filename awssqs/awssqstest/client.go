@@ -9,13 +9,14 @@
 package awssqstest
 
 import (
-	"context"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/awssqs/internal/inprocess"
+	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -31,25 +32,29 @@ import (
 //     the calls in the process. To make calls fail, use [sqshttp.Server.Fail].
 //   - If the server verifies signatures, set Credentials.
 func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client {
-	return sqs.New(sqs.Options{
-		Region: server.Region(),
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			return aws.Credentials{AccessKeyID: "memsqs", SecretAccessKey: "memsqs"}, nil
-		}),
-		HTTPClient: server,
-		Retryer:    aws.NopRetryer{},
-	}, optFns...)
+	return inprocess.NewClient(server, optFns...)
 }
 
 // ClientOf returns a client for the given queues. It can use their names as queue URLs. With a queue of package memsqstest, calls can
 // fail on demand. If a queue has no valid name, ClientOf ends the test.
 func ClientOf(t testing.TB, queues ...memsqs.AnyQueue) *sqs.Client {
 	t.Helper()
-	server := sqshttp.NewServer(sqshttp.Options{})
-	for _, q := range queues {
-		if err := server.Add(q); err != nil {
-			t.Fatal(err)
-		}
+	return NewClient(memsqstest.HTTPClient(t, queues...).Transport.(*sqshttp.Server))
+}
+
+// Config returns a configuration for code that makes its own clients from an [aws.Config]. Clients
+// of SQS reach the given queues, and clients of SNS can put topics in front of them. Calls of other
+// services fail. No call leaves the process.
+//
+// The clients do not retry, so that the program sees every failure. For the retries of the SDK, set
+// Retryer to nil. If a queue has no valid name, Config ends the test.
+func Config(t testing.TB, queues ...memsqs.AnyQueue) aws.Config {
+	t.Helper()
+	return aws.Config{
+		Region:       "us-east-1",
+		Credentials:  aws.CredentialsProviderFunc(inprocess.Credentials),
+		HTTPClient:   memsqstest.HTTPClient(t, queues...),
+		BaseEndpoint: aws.String("http://localhost"), // in case the program replaces the HTTPClient
+		Retryer:      func() aws.Retryer { return aws.NopRetryer{} },
 	}
-	return NewClient(server)
 }

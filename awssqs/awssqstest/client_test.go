@@ -107,7 +107,7 @@ func TestClientCallsEveryOperation(t *testing.T) {
 	require.Equal(t, "0", *sentBatch.Successful[0].Id)
 	require.Equal(t, "1", *sentBatch.Failed[0].Id)
 	changed, err := c.ChangeMessageVisibilityBatch(ctx, &sqs.ChangeMessageVisibilityBatchInput{QueueUrl: url, Entries: []types.ChangeMessageVisibilityBatchRequestEntry{
-		{Id: aws.String("1"), ReceiptHandle: aws.String("garbage")},
+		{Id: aws.String("1"), ReceiptHandle: aws.String("garbage"), VisibilityTimeout: 1},
 	}})
 	require.NoError(t, err)
 	require.Equal(t, "ReceiptHandleIsInvalid", *changed.Failed[0].Code)

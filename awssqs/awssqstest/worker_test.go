@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// bug makes the worker wrong, so that a test of the guide must fail. TestGuide sets it.
+// bug makes the worker wrong, so that a test of scenarios_test.go must fail. TestScenariosFindBugs sets it.
 var bug = os.Getenv("WORKER_BUG")
 
 func init() {
@@ -29,28 +28,8 @@ func init() {
 	}
 }
 
-// guideBlocks returns the blocks of docs/testing.md that are in the given language.
-func guideBlocks(t *testing.T, language string) [][]string {
-	guide, err := os.ReadFile("../../docs/testing.md")
-	require.NoError(t, err)
-	blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(guide), -1)
-	require.NotEmpty(t, blocks)
-	return blocks
-}
-
-// The code of the guide is in guide_test.go.
-func TestGuideCode(t *testing.T) {
-	code, err := os.ReadFile("guide_test.go")
-	require.NoError(t, err)
-	for _, block := range guideBlocks(t, "go") {
-		for part := range strings.SplitSeq(block[1], "\n}\n") {
-			require.Contains(t, string(code), part)
-		}
-	}
-}
-
-// The tests of the guide find typical bugs, and say what is wrong.
-func TestGuide(t *testing.T) {
+// The tests of scenarios_test.go find typical bugs, and say what is wrong.
+func TestScenariosFindBugs(t *testing.T) {
 	if bug != "" {
 		t.Skip("runs only once")
 	}
@@ -77,16 +56,11 @@ func TestGuide(t *testing.T) {
 			}
 			require.Contains(t, string(output), "--- FAIL: "+tt.test)
 			require.Contains(t, string(output), tt.output)
-			if tt.test == "TestSlowHandler" { // the guide shows its output
-				for line := range strings.Lines(guideBlocks(t, "text")[0][1]) {
-					require.Contains(t, string(output), strings.TrimSpace(line))
-				}
-			}
 		})
 	}
 }
 
-// A worker handles the messages of a queue. It is the program under test in docs/testing.md.
+// A worker handles the messages of a queue. It is the program under test in scenarios_test.go.
 type worker struct {
 	client *sqs.Client
 	url    string

@@ -1,4 +1,5 @@
-// Package fault makes calls to queues fail, for packages memsqstest and sqshttp.
+// Package fault makes calls to queues fail, slows busy loops, and reports calls to tests. It serves
+// packages memsqstest and sqshttp.
 package fault
 
 import (
@@ -72,6 +73,8 @@ type Rule struct {
 
 // A Plan decides which calls fail. With the zero Plan, none do. All methods are safe for concurrent use.
 type Plan struct {
+	brake brake
+
 	mu    sync.Mutex
 	rules []*Rule
 }
@@ -100,6 +103,7 @@ func (p *Plan) Add(r Rule) (stop func(), err error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.rules = slices.DeleteFunc(p.rules, func(other *Rule) bool { return other == &r })
+		p.brake.release()
 	}, nil
 }
 
@@ -108,6 +112,7 @@ func (p *Plan) Clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rules = nil
+	p.brake.release()
 }
 
 // Unused returns the operations of the rules that still have calls to fail.

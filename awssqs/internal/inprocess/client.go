@@ -14,11 +14,14 @@ import (
 // NewClient returns a client of a server. See awssqstest.NewClient.
 func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client {
 	return sqs.New(sqs.Options{
-		Region: server.Region(),
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			return aws.Credentials{AccessKeyID: "memsqs", SecretAccessKey: "memsqs"}, nil
-		}),
-		HTTPClient: server,
-		Retryer:    aws.NopRetryer{},
+		Region:      server.Region(),
+		Credentials: aws.CredentialsProviderFunc(Credentials),
+		HTTPClient:  server,
+		Retryer:     aws.NopRetryer{},
 	}, optFns...)
+}
+
+// Credentials returns made-up credentials.
+func Credentials(context.Context) (aws.Credentials, error) {
+	return aws.Credentials{AccessKeyID: "memsqs", SecretAccessKey: "memsqs"}, nil
 }

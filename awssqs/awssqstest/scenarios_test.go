@@ -17,7 +17,7 @@ import (
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
-// These are the tests of docs/testing.md.
+// This file has tests to copy, for scenarios of your own.
 
 func TestFirstMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -267,6 +267,7 @@ func TestThousandSeeds(t *testing.T) {
 				return nil
 			})
 			q.WaitEmpty(24 * time.Hour)
+			time.Sleep(time.Minute) // a duplicate can come after the last delete
 			if n := len(handled); n != 3 {
 				t.Errorf("seed %d: 3 messages were handled %d times", seed, n)
 			}

@@ -1,0 +1,156 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// An Observer is a journal of a queue that is also told of calls.
+type Observer interface {
+	Called(Call)
+	Duplicated(memsqs.Message) // a receive has returned the message once more, unknown to the queue
+}
+
+// A Call is a call that has ended.
+type Call struct {
+	Operation string
+	Input     string // tells a repeated request from similar ones
+	Error     string // empty if the call has succeeded
+	Invalid   string // the error of the call or of one of its entries, if the input is at fault
+	Fruitless string // why the call has achieved nothing, or empty
+	Slowed    bool   // it is a part of a busy loop
+}
+
+// Reasons why a call without an error is fruitless.
+const (
+	NoChange    = "the same answer again"
+	noMessages  = "no messages, and no wait time"
+	oldMessages = "messages that come back again and again"
+)
+
+// observers returns the observers of a queue.
+func observers(q memsqs.AnyQueue) []Observer {
+	var all []Observer
+	for _, j := range q.Config().Journals {
+		if o, ok := j.(Observer); ok {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// A request is a call that a server answers in the process.
+type request struct {
+	Call
+	reached bool // a Queue, which has slowed and reported the call
+}
+
+type requestKey struct{}
+
+// Request calls answer, in which a server answers a request and fills in [CallOf]. Many requests
+// reach no [Queue], for example if the queue's name is wrong. Request slows their loops, and
+// reports them to the observers of all queues.
+func (p *Plan) Request(ctx context.Context, queues func() []memsqs.AnyQueue, answer func(context.Context)) {
+	r, start := new(request), time.Now()
+	answer(context.WithValue(ctx, requestKey{}, r))
+	if r.reached {
+		if r.Error != "" {
+			return
+		}
+	} else {
+		key := callKey{operation: r.Operation, input: r.Input}
+		if d, _ := p.brake.delay(ctx, key, start, requestLoop); d > 0 && r.Fruitless != "" {
+			r.Slowed = true
+			pause(ctx, d, &p.brake)
+		}
+		p.brake.count(key, r.Fruitless)
+	}
+	if ctx.Err() != nil || r.Error == "" && r.Invalid == "" && !r.Slowed {
+		return
+	}
+	for _, q := range queues() {
+		for _, o := range observers(q) {
+			o.Called(r.Call)
+		}
+	}
+}
+
+// CallOf returns the call of a context from [Plan.Request], or nil.
+func CallOf(ctx context.Context) *Call {
+	if r, ok := ctx.Value(requestKey{}).(*request); ok {
+		return &r.Call
+	}
+	return nil
+}
+
+// observe makes a call, slows it if it continues a loop, and reports it to the observers.
+//
+// A loop of empty receives is slowed by a wait time, which call gets, so that it is not late for a
+// message.
+func (q *Queue) observe(ctx context.Context, operation, receiptHandle string, call func(wait time.Duration) (fruitless string, err error)) error {
+	// A request can pass a server's Queue and then a test's Queue. Only the first observes it.
+	r, isRequest := ctx.Value(requestKey{}).(*request)
+	if isServer := q.note == nil; isServer != isRequest {
+		_, err := call(0)
+		return err
+	}
+	loop := directLoop
+	if isRequest {
+		r.reached, loop = true, requestLoop
+	}
+	key := callKey{q.name, operation, receiptHandle}
+	var wait time.Duration
+	d, last := q.plan.brake.delay(ctx, key, time.Now(), loop)
+	if last == noMessages && q.Config().Clock == nil {
+		wait = min(d, 20*time.Second)
+	} else if d > 0 {
+		pause(ctx, d, q.brakes...)
+	}
+
+	start, wasDone := time.Now(), ctx.Err() != nil
+	fruitless, err := call(wait)
+	c := Call{Operation: operation, Fruitless: fruitless, Slowed: d > 0}
+	if err != nil {
+		c.Fruitless = ""
+		if ctx.Err() == nil {
+			c.Error, c.Invalid = err.Error(), invalid(err)
+		}
+		if wasDone || ctx.Err() == nil && time.Since(start) < time.Second {
+			c.Fruitless = err.Error()
+		}
+	} else if left := wait - time.Since(start); left > 0 && fruitless == noMessages {
+		pause(ctx, left, q.brakes...) // a repeated receive attempt does not wait
+	}
+	q.plan.brake.count(key, c.Fruitless)
+	if c.Slowed && c.Error == "" {
+		c.Fruitless = last
+	}
+	for _, o := range observers(q) {
+		o.Called(c)
+	}
+	return err
+}
+
+// invalid returns the text of err if the caller's input is at fault. A late receipt handle does
+// not count, because it can happen to every program.
+func invalid(err error) string {
+	if batch, ok := errors.AsType[*memsqs.BatchError](err); ok {
+		for _, i := range slices.Sorted(maps.Keys(batch.Failed)) {
+			if text := invalid(batch.Failed[i]); text != "" {
+				return text
+			}
+		}
+	} else if refused, ok := errors.AsType[*memsqs.Error](err); ok {
+		switch refused.Code {
+		case memsqs.ErrClosed, memsqs.ErrReceiptHandleExpired, memsqs.ErrMessageGone, memsqs.ErrTooManyInFlight, memsqs.ErrQueueFull:
+		default:
+			return err.Error()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,103 @@
+package memsqstest
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/snsenvelope"
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// An SNSMessage is a message that was published to a topic of Amazon SNS.
+//
+//	q.Put(memsqstest.SNSMessage{Topic: "orders", Message: "order 1"}.Body())
+type SNSMessage struct {
+	Topic      string // a name or an ARN; empty means "topic"
+	Subject    string
+	Message    string
+	Attributes map[string]memsqs.Attribute
+}
+
+// Body returns the JSON that SNS delivers to a queue without raw message delivery. It has a new id
+// and the current time. Its signature is a placeholder that no check accepts.
+func (m SNSMessage) Body() string {
+	n := snsenvelope.Notification{
+		MessageID:  text.NewUUID(),
+		TopicARN:   m.Topic,
+		Subject:    m.Subject,
+		Message:    m.Message,
+		Time:       time.Now(),
+		Attributes: m.Attributes,
+	}
+	if !strings.HasPrefix(m.Topic, "arn:") {
+		n.TopicARN = arn("sns", cmp.Or(m.Topic, "topic"))
+	}
+	if strings.HasSuffix(m.Topic, ".fifo") {
+		n.SequenceNumber = fmt.Sprintf("1%019d", n.Time.UnixNano())
+	}
+	return n.Body()
+}
+
+func arn(service, name string) string {
+	return "arn:aws:" + service + ":" + region + ":" + account + ":" + name
+}
+
+// An S3Event is a change to an object in Amazon S3.
+//
+//	q.Put(memsqstest.S3Event{Bucket: "photos", Key: "2026/red flower.jpg", Size: 1024}.Body())
+type S3Event struct {
+	// Name is the kind of event, as in "ObjectRemoved:Delete". Empty means "ObjectCreated:Put".
+	// "TestEvent" is the message without records that S3 sends when notifications are set up.
+	Name string
+
+	Bucket string // empty means "bucket"
+	Key    string // as the object is called; the body has it URL-encoded, as from S3
+	Size   int64
+}
+
+// Body returns the JSON that S3 delivers to a queue. It has the current time and a made-up ETag.
+// For an event that passes a topic, use the result as the Message of an [SNSMessage].
+func (e S3Event) Body() string {
+	type object = map[string]any
+	now := time.Now().UTC()
+	name, bucket := cmp.Or(strings.TrimPrefix(e.Name, "s3:"), "ObjectCreated:Put"), cmp.Or(e.Bucket, "bucket")
+	when, serial := now.Format("2006-01-02T15:04:05.000Z"), fmt.Sprintf("%016X", now.UnixNano())
+	if name == "TestEvent" {
+		return toJSON(object{"Service": "Amazon S3", "Event": "s3:TestEvent", "Time": when, "Bucket": bucket, "RequestId": serial, "HostId": "memsqs"})
+	}
+	changed := object{"key": strings.ReplaceAll(url.QueryEscape(e.Key), "%2F", "/"), "sequencer": serial}
+	if !strings.HasPrefix(name, "ObjectRemoved:") {
+		changed["size"], changed["eTag"] = e.Size, fmt.Sprintf("%x", md5.Sum([]byte(e.Key)))
+	}
+	return toJSON(object{"Records": []object{{
+		"eventVersion":      "2.1",
+		"eventSource":       "aws:s3",
+		"awsRegion":         region,
+		"eventTime":         when,
+		"eventName":         name,
+		"userIdentity":      object{"principalId": "AWS:" + account},
+		"requestParameters": object{"sourceIPAddress": "127.0.0.1"},
+		"responseElements":  object{"x-amz-request-id": serial, "x-amz-id-2": "memsqs"},
+		"s3": object{
+			"s3SchemaVersion": "1.0",
+			"configurationId": "memsqs",
+			"bucket":          object{"name": bucket, "arn": "arn:aws:s3:::" + bucket, "ownerIdentity": object{"principalId": account}},
+			"object":          changed,
+		},
+	}}})
+}
+
+// toJSON encodes a value of this package, which cannot fail. As with AWS, HTML stays as it is.
+func toJSON(v any) string {
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	e.Encode(v)
+	return strings.TrimSuffix(b.String(), "\n")
+}

@@ -1,0 +1,77 @@
+package memsqstest_test
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
+)
+
+// inProcess runs the test again in a process of its own, which calls f. It returns the output.
+func inProcess(t *testing.T, passes bool, f func()) string {
+	if os.Getenv("MEMSQSTEST_CHILD") != "" {
+		f()
+		t.SkipNow()
+	}
+	t.Parallel()
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
+	if passes { // a failure must explain itself without this flag
+		cmd.Args = append(cmd.Args, "-test.v")
+	}
+	cmd.Env = append(os.Environ(), "MEMSQSTEST_CHILD=1")
+	output, err := cmd.CombinedOutput()
+	require.Equal(t, passes, err == nil, "%s", output)
+	return string(output)
+}
+
+func TestWorkerSleepsAfterTheEnd(t *testing.T) {
+	for _, pause := range []time.Duration{time.Second, time.Hour} {
+		ended := false
+		synctest.Test(t, func(t *testing.T) {
+			memsqstest.NewQueue(t, memsqs.Config{})
+			go func() {
+				<-t.Context().Done()
+				time.Sleep(pause)
+				ended = true
+			}()
+		})
+		require.True(t, ended)
+	}
+}
+
+func TestWorkerNeverStops(t *testing.T) {
+	output := inProcess(t, false, func() {
+		synctest.Test(t, func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			go func() {
+				for {
+					q.Receive(t.Context(), longPoll)
+				}
+			}()
+		})
+	})
+	require.Regexp(t, `(?s)1 of its goroutines do not stop.*memsqstest.Serve.*panic: deadlock`, output)
+}
+
+func TestLaterCleanups(t *testing.T) {
+	t.Run("see the same time if nothing runs", inBubble(func(t *testing.T) {
+		start := time.Now()
+		t.Cleanup(func() { require.Zero(t, time.Since(start)) })
+		go memsqstest.NewQueue(t, memsqs.Config{}).Receive(t.Context(), longPoll)
+	}))
+	outside, cancel := context.WithCancel(t.Context())
+	done := outside.Done()
+	t.Run("can stop a goroutine that holds the clock", inBubble(func(t *testing.T) {
+		t.Cleanup(cancel)
+		memsqstest.NewQueue(t, memsqs.Config{})
+		go func() { <-done }()
+	}))
+	require.Error(t, outside.Err())
+}

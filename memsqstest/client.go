@@ -1,0 +1,51 @@
+package memsqstest
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/snshttp"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// The region and the account of all queues.
+const (
+	region  = "us-east-1"
+	account = "000000000000"
+)
+
+// HTTPClient returns a client that answers requests for SQS with the given queues, whatever host
+// they name. It also answers clients of SNS, which can put topics in front of the queues. It uses
+// no network, so it works in a [testing/synctest] bubble. With the AWS SDK v1:
+//
+//	client := sqs.New(session.Must(session.NewSession()), &aws.Config{
+//		HTTPClient:  memsqstest.HTTPClient(t, q),
+//		Region:      aws.String("us-east-1"),
+//		Credentials: credentials.AnonymousCredentials,
+//	})
+//
+// The client's Transport is a [*sqshttp.Server]. If a queue has no valid name, HTTPClient ends the
+// test.
+func HTTPClient(t testing.TB, queues ...memsqs.AnyQueue) *http.Client {
+	t.Helper()
+	server, err := newServer(sqshttp.Options{}, queues...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitAtEnd(t)
+	return &http.Client{Transport: server}
+}
+
+// newServer returns a server for queues and topics.
+func newServer(opts sqshttp.Options, queues ...memsqs.AnyQueue) (*sqshttp.Server, error) {
+	opts.Region, opts.Account = region, account
+	server := sqshttp.NewServer(opts)
+	for _, q := range queues {
+		if err := server.Add(q); err != nil {
+			return nil, err
+		}
+	}
+	_, err := snshttp.Serve(server)
+	return server, err
+}

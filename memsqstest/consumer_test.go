@@ -1,0 +1,266 @@
+package memsqstest_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+type options = memsqstest.ConsumerOptions
+
+// A loop is a plain consumer. The zero loop is correct, and each field replaces one of its steps.
+type loop struct {
+	onError func() (goOn bool)
+	message func(context.Context, *memsqstest.Env, memsqs.Message)
+	batch   func(context.Context, *memsqstest.Env, []memsqs.Message)
+}
+
+var longPoll = memsqs.ReceiveInput{MaxMessages: 10, WaitTime: new(20 * time.Second)}
+
+func (l loop) run(ctx context.Context, env *memsqstest.Env) error {
+	if l.message == nil {
+		l.message = func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) { handle(ctx, env, m) }
+	}
+	for ctx.Err() == nil {
+		msgs, err := env.Queue.Receive(ctx, longPoll)
+		switch {
+		case err != nil && l.onError == nil:
+			time.Sleep(100 * time.Millisecond)
+		case err != nil && !l.onError():
+			<-ctx.Done()
+		case len(msgs) > 0 && l.batch != nil:
+			l.batch(ctx, env, msgs)
+		default:
+			for _, m := range msgs {
+				l.message(ctx, env, m)
+			}
+		}
+	}
+	return nil
+}
+
+// handle handles a message, and deletes it if that succeeds.
+func handle(ctx context.Context, env *memsqstest.Env, m memsqs.Message) bool {
+	return env.Handle(ctx, m.Body) == nil && remove(env, m)
+}
+
+func remove(env *memsqstest.Env, m memsqs.Message) bool {
+	return env.Queue.Delete(context.Background(), m.ReceiptHandle) == nil
+}
+
+func TestCheckConsumerFindsBugs(t *testing.T) {
+	type (
+		ctx = context.Context
+		env = *memsqstest.Env
+		msg = memsqs.Message
+	)
+	each := func(f func(ctx, env, msg)) func(ctx, env) error { return loop{message: f}.run }
+	var locked atomic.Bool
+	covered := make(map[string]bool)
+	for _, tt := range []struct {
+		scenario, bug, finding string
+		opts                   options
+		run                    func(ctx, env) error
+	}{
+		{"first message", "never deletes", "healthy dead letter", options{}, each(func(ctx, env, msg) {})},
+		{"first message", "cannot start", "stuck queue(?s).*ended with: no database; nobody receives", options{}, func(ctx, env) error {
+			return errors.New("no database")
+		}},
+		{"first message", "ignores its context", "stop hangs", options{}, func(_ ctx, e env) error {
+			return loop{}.run(context.Background(), e)
+		}},
+		{"first message", "hides the id", "wrong set-up", options{}, each(func(c ctx, e env, _ msg) { e.Handle(c, "other") })},
+		{"first message", "has no valid name", "wrong set-up", options{QueueName: "a b"}, loop{}.run},
+		{"poison message", "deletes first", "lost message", options{}, each(func(c ctx, e env, m msg) {
+			remove(e, m)
+			e.Handle(c, m.Body)
+		})},
+		{"poison message", "sends failures again", "stuck queue", options{}, each(func(c ctx, e env, m msg) {
+			if !handle(c, e, m) {
+				e.Queue.Put(m.Body)
+				remove(e, m)
+			}
+		})},
+		{"one bad message", "drops the rest of a batch", "healthy dead letter", options{}, loop{batch: func(c ctx, e env, msgs []msg) {
+			for len(msgs) > 0 && handle(c, e, msgs[0]) {
+				msgs = msgs[1:]
+			}
+		}}.run},
+		{"failed batch", "deletes an empty batch", "invalid call", options{}, loop{batch: func(c ctx, e env, msgs []msg) {
+			var done []string
+			for _, m := range msgs {
+				if e.Handle(c, m.Body) == nil {
+					done = append(done, m.ReceiptHandle)
+				}
+			}
+			e.Queue.DeleteBatch(c, done)
+		}}.run},
+		{"twenty failures", "has a backoff without a limit", "invalid call", options{}, each(func(c ctx, e env, m msg) {
+			if !handle(c, e, m) {
+				e.Queue.ChangeVisibility(c, m.ReceiptHandle, time.Second<<m.ReceiveCount)
+			}
+		})},
+		{"slow handler", "never extends", "no heartbeat", options{Heartbeats: true}, loop{}.run},
+		{"attributes", "expects strings", "healthy dead letter(?s).*panic: ", options{}, each(func(c ctx, e env, m msg) {
+			for _, a := range m.Attributes {
+				_ = a.StringValue[0]
+			}
+			handle(c, e, m)
+		})},
+		{"large message", "has a small buffer", "healthy dead letter", options{}, each(func(c ctx, e env, m msg) {
+			if bufio.NewScanner(strings.NewReader(m.Body)).Scan() {
+				handle(c, e, m)
+			}
+		})},
+		{"throttled call", "ignores a failed delete", "handled twice", options{Once: true}, loop{}.run},
+		{"lost answer", "gives up", "stuck queue(?s).*nobody receives since 0s", options{}, loop{onError: func() bool { return false }}.run},
+		{"duplicate delivery", "remembers nothing", "handled twice", options{Once: true}, loop{}.run},
+		{"outage", "does not pause", "busy loop(?s).*AccessDenied", options{}, loop{onError: func() bool { return true }}.run},
+		{"stop", "deletes interrupted messages", "lost message", options{}, each(func(c ctx, e env, m msg) {
+			if !handle(c, e, m) && c.Err() != nil {
+				remove(e, m)
+			}
+		})},
+		{"stop", "does not wait", "stop leaves handlers running", options{}, each(func(c ctx, e env, m msg) {
+			go handle(context.WithoutCancel(c), e, m)
+		})},
+		{"message during stop", "hands over to a worker that has gone", "stop hangs", options{}, func(c ctx, e env) error {
+			work := make(chan msg)
+			go func() {
+				for c.Err() == nil {
+					select {
+					case m := <-work:
+						handle(c, e, m)
+					case <-c.Done():
+					}
+				}
+			}()
+			for c.Err() == nil {
+				msgs, _ := e.Queue.Receive(context.Background(), longPoll)
+				for _, m := range msgs {
+					work <- m
+				}
+			}
+			return nil
+		}},
+		{"quick restart", "releases its lock late", "stuck queue", options{}, func(c ctx, e env) error {
+			if locked.Swap(true) {
+				return nil
+			}
+			defer time.AfterFunc(10*time.Second, func() { locked.Store(false) })
+			return loop{}.run(c, e)
+		}},
+		{"slow group", "has one goroutine", "blocked groups", options{Concurrent: true}, loop{}.run},
+		{"group order", "goes on after a failure", "out of order", options{Order: true}, loop{}.run},
+	} {
+		covered[tt.scenario] = true
+		t.Run(tt.bug, func(t *testing.T) {
+			reports := memsqstest.Findings(t, tt.scenario, tt.opts, tt.run)
+			require.Len(t, reports, 1)
+			require.Regexp(t, "^"+tt.finding, reports[0])
+			require.Len(t, strings.Split(reports[0], "\n"), 5)
+		})
+	}
+	guide, err := os.ReadFile("../docs/testing.md")
+	require.NoError(t, err)
+	for _, name := range memsqstest.ScenarioNames() {
+		require.True(t, covered[name], "no bug for %s", name)
+		require.True(t, strings.Contains(string(guide), "| "+name+" |"), "the guide omits %s", name)
+	}
+}
+
+// consumer returns a pubsub.Consumer that keeps all promises.
+func consumer() func(context.Context, *memsqstest.Env) error {
+	var claimed sync.Map // true when the message is done
+	return func(ctx context.Context, env *memsqstest.Env) error {
+		c := pubsub.Consumer{Queue: env.Queue, Logger: slog.New(slog.DiscardHandler)}
+		c.Handler = func(ctx context.Context, m memsqs.Message) error {
+			if done, ok := claimed.LoadOrStore(m.ID, false); ok && done.(bool) {
+				return nil
+			} else if ok {
+				return errors.New("the message is being handled")
+			}
+			if err := env.Handle(ctx, m.Body); err != nil {
+				claimed.Delete(m.ID)
+				return err
+			}
+			claimed.Store(m.ID, true)
+			return nil
+		}
+		return c.Run(ctx)
+	}
+}
+
+func TestCheckConsumerPasses(t *testing.T) {
+	promises := options{Once: true, Order: true, Heartbeats: true, Concurrent: true}
+	t.Run("plain loop", func(t *testing.T) { memsqstest.CheckConsumer(t, options{}, loop{}.run) })
+	t.Run("pubsub", func(t *testing.T) { memsqstest.CheckConsumer(t, promises, consumer()) })
+	t.Run("pubsub, FIFO", func(t *testing.T) {
+		promises.QueueName = "orders.fifo"
+		memsqstest.CheckConsumer(t, promises, consumer())
+	})
+	t.Run("long timeouts and own bodies", func(t *testing.T) {
+		opts := options{VisibilityTimeout: 2 * time.Hour, Seeds: 2, Body: func(id string) string { return "order " + id }}
+		memsqstest.CheckConsumer(t, opts, loop{}.run)
+	})
+	t.Run("crashes after each error", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{}, loop{onError: func() bool { panic("cannot receive") }}.run)
+	})
+}
+
+func TestCheckConsumerSaysWhatItSkips(t *testing.T) {
+	output := inProcess(t, true, func() {
+		memsqstest.CheckConsumer(t, options{Skip: []string{"outage"}}, loop{message: func(_ context.Context, env *memsqstest.Env, m memsqs.Message) {
+			remove(env, m)
+		}}.run)
+	})
+	require.Equal(t, 7, strings.Count(output, "it needs a consumer that calls env.Handle"))
+	require.Regexp(t, `SKIP: \w+/outage`, output)
+	require.Regexp(t, `PASS: \w+/seed_19`, output)
+}
+
+func TestCheckConsumerReports(t *testing.T) {
+	output := inProcess(t, false, func() {
+		memsqstest.CheckConsumer(t, options{}, func(_ context.Context, env *memsqstest.Env) error {
+			return loop{}.run(context.Background(), env)
+		})
+	})
+	require.Regexp(t, `consumer_test.go:\d+: stop hangs`, output)
+	require.Equal(t, 1, strings.Count(output, "stop hangs"))
+	require.Contains(t, output, "the consumer is told to stop")
+	require.NotContains(t, output, "panic")
+}
+
+func TestCheckConsumerRefuses(t *testing.T) {
+	noHandle := loop{message: func(_ context.Context, env *memsqstest.Env, m memsqs.Message) { remove(env, m) }}
+	output := inProcess(t, false, func() {
+		for _, opts := range []options{{Skip: []string{"poison"}}, {Order: true, QueueName: "a"}, {Once: true}} {
+			t.Run("", func(t *testing.T) { memsqstest.CheckConsumer(t, opts, noHandle.run) })
+		}
+		synctest.Test(t, func(t *testing.T) { memsqstest.CheckConsumer(t, options{}, noHandle.run) })
+	})
+	for _, want := range []string{`no scenario "poison"`, `must end with ".fifo"`, "promises cannot be checked", "remove synctest.Test"} {
+		require.Contains(t, output, want)
+	}
+}
+
+func TestCheckConsumerNoticesFrozenClock(t *testing.T) {
+	inProcess(t, true, func() { // the bubble stays for ever
+		outside := make(chan error)
+		require.True(t, memsqstest.Freezes(t, func(context.Context, *memsqstest.Env) error { return <-outside }))
+	})
+}

@@ -1,0 +1,38 @@
+package memsqstest
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+)
+
+// Findings runs the first scenario and the named one, and returns the reports of the latter.
+func Findings(t *testing.T, name string, opts ConsumerOptions, run func(context.Context, *Env) error) (reports []string) {
+	c := &consumerCheck{ConsumerOptions: opts, run: run}
+	o := c.try(t, scenarios[0])
+	c.learn(o)
+	if i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name }); i != 0 {
+		o = c.try(t, scenarios[i])
+	}
+	for _, f := range o.findings {
+		reports = append(reports, o.describe(f))
+	}
+	return reports
+}
+
+// Freezes reports whether a consumer stops the clock of the first scenario.
+func Freezes(t *testing.T, run func(context.Context, *Env) error) bool {
+	r := &trial{scenario: scenarios[0], run: run, pace: new(consumerCheck).pace()}
+	r.playInBubble(t, 100*time.Millisecond)
+	return r.isOver() && r.findings[0].kind == frozenClock
+}
+
+func ScenarioNames() (names []string) {
+	for _, s := range scenarios {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+var IsAWSHost = awsHost.MatchString

@@ -1,0 +1,192 @@
+package memsqstest
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// ServeOptions configure [Serve]. The zero ServeOptions are the defaults.
+type ServeOptions struct {
+	// HandlerTime is the most real time that the program needs for a message. When no message has
+	// changed for so long, a visibility timeout can end. Zero means 400 milliseconds.
+	HandlerTime time.Duration
+}
+
+// An Endpoint serves queues and topics on a loopback address, for one test.
+type Endpoint struct {
+	URL    string          // as in "http://127.0.0.1:41234"
+	Server *sqshttp.Server // for failures of all queues, including those that the program creates
+
+	t           testing.TB
+	clock       *memsqs.ManualClock
+	handlerTime time.Duration
+	handlers    atomic.Int64 // that are known to run; the clock does not skip meanwhile
+	close       func()
+
+	mu     sync.Mutex // guards queues
+	queues []*Queue
+}
+
+// Serve starts an endpoint, and points the AWS SDKs at it until the test ends. Use it for a program
+// that builds its own client, or that cannot run in a [testing/synctest] bubble.
+//
+//	endpoint := memsqstest.Serve(t, memsqstest.ServeOptions{})
+//	q := endpoint.NewQueue(memsqs.Config{Name: "orders"})
+//	go work(t.Context(), endpoint.QueueURL("orders"))
+//
+// The program runs in real time. When it asks for messages and all are hidden, the clock of the
+// queues skips to the end of the next delay or visibility timeout. [Queue.Wait] and
+// [Queue.WaitEmpty] use that clock. They also give up when no message has changed for 25 real
+// seconds more than HandlerTime.
+//
+// Serve replaces the SDKs' environment variables with its endpoint and made-up credentials. The SDK
+// v1 reads no endpoint from there, so Serve also replaces [http.DefaultClient], and makes
+// [http.DefaultTransport] refuse the hosts of AWS. Serve cannot redirect a client that has its own
+// transport and ignores AWS_ENDPOINT_URL, or one that is built before or after the test.
+//
+// Serve changes the whole process, so the test cannot be parallel. In a bubble, Serve ends the test.
+func Serve(t testing.TB, opts ServeOptions) *Endpoint {
+	t.Helper()
+	e := serve(t, opts)
+	t.Cleanup(func() {
+		for _, q := range e.allQueues() {
+			q.logFailure()
+		}
+	})
+	return e
+}
+
+// serve is Serve without the logs.
+func serve(t testing.TB, opts ServeOptions) *Endpoint {
+	t.Helper()
+	if fault.InBubble() {
+		t.Fatal("memsqstest.Serve cannot run in a synctest bubble, whose clock stands still while a goroutine waits for the network; " +
+			"remove synctest.Test, or use memsqstest.HTTPClient or awssqstest.Config")
+	}
+	if opts.HandlerTime < 0 {
+		t.Fatalf("memsqstest: HandlerTime is %v; it must not be negative", opts.HandlerTime)
+	}
+	e := &Endpoint{t: t, clock: memsqs.NewManualClock(time.Now()), handlerTime: cmp.Or(opts.HandlerTime, 400*time.Millisecond)}
+	var err error
+	if e.Server, err = newServer(sqshttp.Options{Clock: e.clock, OnAdd: e.added}); err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.URL = "http://" + listener.Addr().String()
+	redirectSDKs(t, e)
+
+	server := &http.Server{Handler: http.HandlerFunc(e.answer)}
+	ctx, stopClock := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { server.Serve(listener) })
+	running.Go(func() { e.runClock(ctx) })
+	e.close = sync.OnceFunc(func() {
+		// A consumer that stops gets out of its long poll. One that never stops stays in the next
+		// poll for ever: after an error it might spin, or end the process.
+		const grace = 50 * time.Millisecond
+		stopClock()
+		if e.endPolls() {
+			time.Sleep(grace)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), grace)
+		defer cancel()
+		server.Shutdown(ctx)
+		running.Wait()
+	})
+	t.Cleanup(e.close)
+	return e
+}
+
+// answer answers a request. It uses Do, which tells the logs of each call.
+func (e *Endpoint) answer(w http.ResponseWriter, r *http.Request) {
+	resp, err := e.Server.Do(r)
+	if err != nil { // such as LostAnswer
+		panic(http.ErrAbortHandler)
+	}
+	defer resp.Body.Close()
+	maps.Copy(w.Header(), resp.Header)
+	w.Header().Del("Date") // a client that corrects its clock by it would skip too
+	w.WriteHeader(resp.StatusCode)
+	io.Copy(w, resp.Body)
+}
+
+// NewQueue returns a new queue that the endpoint serves. If its Name ends with ".fifo", it is a
+// FIFO queue. Without a Name, the queue is called "queue". Without a Clock, it has the endpoint's.
+func (e *Endpoint) NewQueue(cfg memsqs.Config) *Queue {
+	e.t.Helper()
+	cfg.Name = cmp.Or(cfg.Name, "queue")
+	if cfg.Clock == nil {
+		cfg.Clock = e.clock
+	}
+	q, err := create(e.t, cfg)
+	if err == nil {
+		err = e.Server.Add(q)
+	}
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	return q
+}
+
+// Queue waits until the program has created a queue, and returns it as [Watch] does. If that takes
+// too long, the test fails.
+func (e *Endpoint) Queue(name string) (found *Queue) {
+	e.t.Helper()
+	var names []string
+	if !e.wait(time.Hour, func() bool {
+		names = nil
+		for _, q := range e.allQueues() {
+			if names = append(names, q.Config().Name); q.Config().Name == name && q.Err() == nil {
+				found = q
+			}
+		}
+		return found != nil
+	}) {
+		e.t.Fatalf("the program has not created the queue %q; the queues are %q", name, names)
+	}
+	return found
+}
+
+// QueueURL returns the URL of the queue with the given name.
+func (e *Endpoint) QueueURL(name string) string { return queueURL(e.URL, name) }
+
+func queueURL(endpoint, name string) string { return endpoint + "/" + account + "/" + name }
+
+// added is called with each new queue of the server.
+func (e *Endpoint) added(added memsqs.AnyQueue) {
+	q, ok := added.(*Queue)
+	if !ok {
+		var err error
+		if q, err = watch(e.t, added); err != nil {
+			return // the queue is closed
+		}
+	}
+	if q.Config().Clock == e.clock {
+		q.endpoint = e
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.queues = append(e.queues, q)
+}
+
+func (e *Endpoint) allQueues() []*Queue {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.queues)
+}
