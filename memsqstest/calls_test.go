@@ -174,7 +174,7 @@ func TestGuideShowsRealOutput(t *testing.T) {
 			q.WaitEmpty(time.Hour)
 		})
 	})
-	output = regexp.MustCompile(`[0-9a-f]{8}`).ReplaceAllString(output, "2ad7e7d6")
+	output = regexp.MustCompile(`\b[0-9a-f]{8}\b`).ReplaceAllString(output, "2ad7e7d6")
 	guide, err := os.ReadFile("../docs/testing.md")
 	require.NoError(t, err)
 	blocks := regexp.MustCompile("(?s)```text\n(.*?)```").FindAllStringSubmatch(string(guide), -1)

@@ -1,0 +1,68 @@
+// These tests use the fake with the real libraries of its users. This file has the code of
+// docs/testing.md.
+package consumers_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/memsqstest"
+)
+
+func TestMain(m *testing.M) {
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	os.Unsetenv("AWS_CA_BUNDLE") // each session of the SDK v1 would read it
+	m.Run()
+}
+
+func TestGuideHasThisCode(t *testing.T) {
+	guide, err := os.ReadFile("../../../docs/testing.md")
+	require.NoError(t, err)
+	code, err := os.ReadFile("guide_test.go")
+	require.NoError(t, err)
+	blocks := regexp.MustCompile("(?s)```go\n(func Test.*?)```").FindAllSubmatch(guide, -1)
+	require.NotEmpty(t, blocks)
+	for _, block := range blocks {
+		require.Contains(t, string(code), string(block[1]))
+	}
+}
+
+func TestConsumer(t *testing.T) {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{}, func(ctx context.Context, env *memsqstest.Env) error {
+		return work(ctx, awssqstest.ClientOf(t, env.Queue), env.QueueURL, env.Handle)
+	})
+}
+
+func TestFailedDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
+		q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))
+		go work(t.Context(), awssqstest.ClientOf(t, q), "orders", ship)
+		q.Put("order 1")
+		q.WaitEmpty(time.Hour)
+		q.CheckWarnings()
+	})
+}
+
+func TestProgram(t *testing.T) {
+	endpoint := memsqstest.Serve(t, memsqstest.ServeOptions{})
+	dead := endpoint.NewQueue(memsqs.Config{Name: "dead"})
+	q := endpoint.NewQueue(memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 3})
+	go runProgram(t.Context(), endpoint.QueueURL("orders"), ship)
+	q.Put("poison")
+	q.Wait(time.Hour, "poison", memsqs.EventMoved)
+}
+
+func TestLambda(t *testing.T) {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{}, func(ctx context.Context, env *memsqstest.Env) error {
+		return env.Queue.RunLambda(ctx, newHandler(env.Handle), memsqstest.LambdaOptions{ReportBatchItemFailures: true})
+	})
+}

@@ -1,0 +1,55 @@
+//lint:file-ignore SA1019 Many programs still use the SDK v1.
+
+package consumers_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/aws/aws-sdk-go/aws"
+	"github.com/aws/aws-sdk-go/aws/credentials"
+	"github.com/aws/aws-sdk-go/aws/session"
+	"github.com/aws/aws-sdk-go/service/sqs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
+)
+
+func TestV1(t *testing.T) {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{Seeds: 5}, func(ctx context.Context, env *memsqstest.Env) error {
+		client := sqs.New(session.Must(session.NewSession()), &aws.Config{
+			HTTPClient: env.HTTPClient, Endpoint: &env.Endpoint, Region: aws.String("us-east-1"), Credentials: credentials.AnonymousCredentials,
+		})
+		for {
+			out, err := client.ReceiveMessageWithContext(ctx, &sqs.ReceiveMessageInput{QueueUrl: &env.QueueURL, WaitTimeSeconds: aws.Int64(20)})
+			if err != nil {
+				return err
+			}
+			for _, m := range out.Messages {
+				if env.Handle(ctx, *m.Body) == nil {
+					client.DeleteMessage(&sqs.DeleteMessageInput{QueueUrl: &env.QueueURL, ReceiptHandle: m.ReceiptHandle})
+				}
+			}
+		}
+	})
+}
+
+func TestV1BuiltInside(t *testing.T) {
+	// This server takes the place of AWS.
+	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a call has left the test") }))
+	defer elsewhere.Close()
+	endpoint := memsqstest.Serve(t, memsqstest.ServeOptions{})
+	q := endpoint.NewQueue(memsqs.Config{})
+	send := func(url string, httpClient *http.Client) error {
+		client := sqs.New(session.Must(session.NewSession(&aws.Config{Endpoint: &url, HTTPClient: httpClient, MaxRetries: aws.Int(0)})))
+		_, err := client.SendMessage(&sqs.SendMessageInput{QueueUrl: new(endpoint.QueueURL("queue")), MessageBody: new("a")})
+		return err
+	}
+	require.NoError(t, send(elsewhere.URL, nil))
+	require.NoError(t, send(endpoint.URL, new(http.Client)))
+	require.ErrorContains(t, send(elsewhere.URL, new(http.Client)), "give this client the endpoint "+endpoint.URL)
+	require.Equal(t, 2, q.Stats().Messages)
+}

@@ -1,0 +1,151 @@
+package consumers_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/sns"
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/stretchr/testify/require"
+	gocloud "gocloud.dev/pubsub"
+	"gocloud.dev/pubsub/awssnssqs"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/awssqs"
+	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+type handler = func(ctx context.Context, body string) error
+
+func ship(_ context.Context, body string) error {
+	if body == "poison" {
+		return errors.New("no such order")
+	}
+	return nil
+}
+
+// work is a correct plain loop.
+func work(ctx context.Context, client *sqs.Client, url string, handle handler) error {
+	for ctx.Err() == nil {
+		out, err := client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: &url, MaxNumberOfMessages: 10, WaitTimeSeconds: 20})
+		if err != nil {
+			select {
+			case <-time.After(time.Second):
+			case <-ctx.Done():
+			}
+			continue
+		}
+		for _, m := range out.Messages {
+			if ctx.Err() == nil && handle(ctx, *m.Body) == nil {
+				client.DeleteMessage(ctx, &sqs.DeleteMessageInput{QueueUrl: &url, ReceiptHandle: m.ReceiptHandle})
+			}
+		}
+	}
+	return nil
+}
+
+// runProgram builds its client inside.
+func runProgram(ctx context.Context, url string, handle handler) error {
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithRetryer(func() aws.Retryer {
+		return retry.AddWithMaxBackoffDelay(retry.NewStandard(), 20*time.Millisecond)
+	}))
+	if err != nil {
+		return err
+	}
+	if cfg.BaseEndpoint == nil {
+		return errors.New("the environment has no endpoint")
+	}
+	return work(ctx, sqs.NewFromConfig(cfg), url, handle)
+}
+
+func TestLoopback(t *testing.T) {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{Loopback: true, Seeds: -1}, func(ctx context.Context, env *memsqstest.Env) error {
+		return runProgram(ctx, env.QueueURL, env.Handle)
+	})
+}
+
+func TestPubsub(t *testing.T) {
+	opts := memsqstest.ConsumerOptions{Order: true, Heartbeats: true, Concurrent: true}
+	memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
+		c := pubsub.Consumer{
+			Queue:   awssqs.NewQueue(sqs.NewFromConfig(awssqstest.Config(t, env.Queue)), env.QueueURL),
+			Handler: func(ctx context.Context, m memsqs.Message) error { return env.Handle(ctx, m.Body) },
+			Logger:  slog.New(slog.DiscardHandler),
+		}
+		return c.Run(ctx)
+	})
+}
+
+func TestGocloud(t *testing.T) {
+	opts := memsqstest.ConsumerOptions{Seeds: 5, Body: func(id string) string { return memsqstest.SNSMessage{Message: id}.Body() }}
+	memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
+		client := sqs.NewFromConfig(awssqstest.Config(t, env.Queue))
+		sub := awssnssqs.OpenSubscription(ctx, client, env.QueueURL, &awssnssqs.SubscriptionOptions{WaitTime: 20 * time.Second})
+		defer sub.Shutdown(context.Background())
+		for {
+			m, err := sub.Receive(ctx)
+			if err != nil {
+				return err
+			}
+			if env.Handle(ctx, string(m.Body)) == nil {
+				m.Ack()
+			} else {
+				m.Nack()
+			}
+		}
+	})
+}
+
+func TestGocloudTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, q := t.Context(), memsqstest.NewQueue(t, memsqs.Config{})
+		cfg := awssqstest.Config(t, q)
+		topics := sns.NewFromConfig(cfg)
+		created, err := topics.CreateTopic(ctx, &sns.CreateTopicInput{Name: new("orders")})
+		require.NoError(t, err)
+		_, err = topics.Subscribe(ctx, &sns.SubscribeInput{TopicArn: created.TopicArn, Protocol: new("sqs"), Endpoint: new("arn:aws:sqs:us-east-1:000000000000:queue")})
+		require.NoError(t, err)
+
+		topic := awssnssqs.OpenSNSTopic(ctx, topics, *created.TopicArn, nil)
+		defer topic.Shutdown(ctx)
+		sub := awssnssqs.OpenSubscription(ctx, sqs.NewFromConfig(cfg), "queue", nil)
+		defer sub.Shutdown(ctx)
+		require.NoError(t, topic.Send(ctx, &gocloud.Message{Body: []byte("order 1"), Metadata: map[string]string{"shop": "a"}}))
+		q.Put(memsqstest.SNSMessage{Message: "order 1", Attributes: map[string]memsqs.Attribute{"shop": {DataType: "String", StringValue: "a"}}}.Body())
+		for range 2 {
+			m, err := sub.Receive(ctx)
+			require.NoError(t, err)
+			require.Equal(t, "order 1", string(m.Body))
+			require.Equal(t, map[string]string{"shop": "a"}, m.Metadata)
+			m.Ack()
+		}
+		q.WaitEmpty(time.Second)
+	})
+}
+
+// An hour passes although the consumer never pauses. Run it with -v for the real time.
+func TestHourOfBusyLoop(t *testing.T) {
+	for _, url := range []string{"queue", "wrong"} {
+		t.Run(url, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := memsqstest.NewQueue(t, memsqs.Config{})
+				q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
+				client := sqs.NewFromConfig(awssqstest.Config(t, q))
+				for start, calls := time.Now(), 0; time.Since(start) < time.Hour; calls++ {
+					_, err := client.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: &url})
+					require.Error(t, err)
+					require.Less(t, calls, 2200)
+				}
+			})
+		})
+	}
+}
