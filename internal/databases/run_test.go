@@ -1,0 +1,182 @@
+package databases
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestIDsThatCommitOutOfOrder(t *testing.T) {
+	e, q := onPostgres(t), newQueue()
+	box := e.box(q)
+	e.run(box)
+	tx := e.begin()
+	e.send(box, tx, "lower id")
+	e.send(box, e.db, "higher id")
+	e.awaitRows(0)
+	require.NoError(t, tx.Commit())
+	e.awaitRows(0)
+	require.Equal(t, []string{"higher id", "lower id"}, bodies(q, ""))
+}
+
+func TestOrderOfAGroupAfterAnOutage(t *testing.T) {
+	onBoth(t, func(e env) {
+		q := newFIFOQueue()
+		box := e.box(q)
+		for _, r := range []struct {
+			body            string
+			created, sendAt int
+		}{{"a5", 1, 50}, {"a2", 2, 20}, {"a1", 10, 0}, {"a3", 30, 0}, {"a4 from a slow clock", 5, 0}} {
+			e.send(box, e.db, r.body)
+			e.exec(`UPDATE memsqs_outbox SET created_at = $1, send_at = $2 WHERE body = $3`, r.created, r.sendAt, r.body)
+		}
+		e.run(box)
+		e.awaitRows(0)
+		require.Equal(e, []string{"a1", "a2", "a3", "a4 from a slow clock", "a5"}, bodies(q, ""))
+	})
+}
+
+func TestGroupsKeepTheirOrderEvenWithoutTheLease(t *testing.T) {
+	onBoth(t, func(e env) {
+		q := newFIFOQueue()
+		var calls atomic.Int64
+		unreliable := hooked{q, func(context.Context) error {
+			time.Sleep(5 * time.Millisecond)
+			if calls.Add(1)%7 == 0 {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		}}
+		var boxes []*outbox.Box
+		for i := range 3 {
+			boxes = append(boxes, e.boxWith(outbox.Options{Queues: queues{"q": unreliable}, Lease: 50 * time.Millisecond}))
+			e.run(boxes[i])
+		}
+		for i := range 200 {
+			e.send(boxes[i%3], e.db, fmt.Sprintf("%c%03d", 'a'+i%13, i))
+			e.exec(`DELETE FROM memsqs_outbox_leases`)
+		}
+		e.awaitRows(0)
+		require.Equal(e, 200, q.Stats().Messages)
+		for group := range 13 {
+			require.IsIncreasing(e, bodies(q, string(rune('a'+group))))
+		}
+	})
+}
+
+func TestLease(t *testing.T) {
+	for _, clockError := range []time.Duration{0, 1000 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			e, q, start := onSQLite(t), newQueue(), time.Now()
+			slow := hooked{q, func(context.Context) error { time.Sleep(25 * time.Second); return nil }}
+			opts := outbox.Options{Queues: queues{"q": slow}, PollInterval: time.Hour}
+			e.send(e.boxWith(opts), e.db, "x")
+			e.exec(`INSERT INTO memsqs_outbox_leases VALUES ('q', 'dead', $1, 10000000)`, start.Add(clockError).UnixMicro())
+			e.run(e.boxWith(opts))
+			e.run(e.boxWith(opts))
+			time.Sleep(time.Minute)
+			require.Equal(t, []string{"x"}, bodies(q, ""), "the lease lasts as long as the call")
+			require.WithinDuration(t, start.Add(max(0, 11*time.Second-clockError)), q.Peek(1)[0].SentAt, time.Second)
+			require.Zero(t, e.count("memsqs_outbox_leases"))
+		})
+	}
+}
+
+func TestQueueThatIsDownHoldsUpNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, q, closed, start := open(t, "sqlite", ":memory:"), newQueue(), newQueue(), time.Now()
+		e.db.SetMaxOpenConns(1)
+		closed.Close()
+		hung := hooked{newQueue(), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }}
+		box := e.boxWith(outbox.Options{Queues: queues{"q": q, "closed": closed, "hung": hung}})
+		require.NoError(t, box.Send(ctx, e.db, "closed", message("x")))
+		require.NoError(t, box.Send(ctx, e.db, "hung", message("x")))
+		require.NoError(t, box.SendAt(ctx, e.db, "hung", message("x"), start.Add(time.Hour), ""))
+		stop := e.run(box)
+		time.Sleep(time.Second)
+		e.send(box, e.db, "x")
+		time.Sleep(10 * time.Millisecond)
+		require.Equal(t, 1, q.Stats().Messages)
+		stop()
+		require.Less(t, time.Since(start), 5*time.Second)
+		start = time.UnixMicro(start.UnixMicro())
+		require.Equal(t, map[string]outbox.Stats{
+			"q": {}, "closed": {Waiting: 1, Due: 1, OldestDue: start}, "hung": {Waiting: 2, Due: 1, OldestDue: start},
+		}, must(e.box(q).Stats(ctx)), "a Box also counts the rows of queues that it does not have")
+	})
+}
+
+func TestBacklogPassesThroughASmallLimit(t *testing.T) {
+	for _, wait := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			e := onSQLite(t)
+			q := must(memsqs.NewQueue(memsqs.Config{Limit: &memsqs.Limit{MaxMessages: 3, Wait: wait}}))
+			box := e.box(q)
+			e.send(box, e.db, slices.Repeat([]string{"x"}, 40)...)
+			e.run(box)
+			for range 40 {
+				got := must(q.Receive(ctx, memsqs.ReceiveInput{WaitTime: new(time.Second)}))
+				require.Len(t, got, 1)
+				require.NoError(t, q.Delete(ctx, got[0].ReceiptHandle))
+			}
+			e.awaitRows(0)
+			require.Zero(t, q.Stats().Messages)
+		})
+	}
+}
+
+func TestRowThatCannotBeDeletedIsNotSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, q := onSQLite(t), newQueue()
+		box := e.box(q)
+		e.exec(`CREATE TRIGGER fail BEFORE DELETE ON memsqs_outbox BEGIN SELECT raise(ABORT, 'disk is full'); END`)
+		e.send(box, e.db, "x")
+		e.run(box)
+		time.Sleep(time.Second)
+		e.exec(`DROP TRIGGER fail`)
+		e.awaitRows(0)
+		require.Equal(t, 1, q.Stats().Messages)
+	})
+}
+
+type wrapped struct{ pubsub.Sender }
+
+func (w wrapped) Unwrap() pubsub.Sender { return w.Sender }
+
+func TestRowIsDeletedOnlyWhenItsMessageIsOnDisk(t *testing.T) {
+	e, path := onSQLite(t), filepath.Join(t.TempDir(), "queues.db")
+	store := must(durable.Open(path, durable.Options{SyncInterval: time.Hour}))
+	t.Cleanup(func() { store.Close() })
+	box := e.box(wrapped{must(store.Queue(memsqs.Config{Name: "q"}))})
+	e.send(box, e.db, "x")
+	e.run(box)
+	e.awaitRows(0)
+	require.Equal(t, 1, open(t, "sqlite", path).count("backlog"))
+}
+
+func TestRunSurvivesLostConnections(t *testing.T) {
+	e, q := onPostgres(t), newFIFOQueue()
+	box, name := e.box(q), rand.Text()
+	other := open(t, e.driver, e.source+"&application_name="+name)
+	other.run(other.box(q))
+	for i := range 5 {
+		e.send(box, e.db, fmt.Sprint("a", i))
+		e.exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1`, name)
+		e.awaitRows(0)
+	}
+	require.Equal(t, []string{"a0", "a1", "a2", "a3", "a4"}, bodies(q, ""))
+}

@@ -1,0 +1,106 @@
+package databases
+
+import (
+	"context"
+	"crypto/sha256"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestBadOptions(t *testing.T) {
+	for want, opts := range map[string]outbox.Options{
+		"PollInterval is -1ns":         {PollInterval: -1},
+		"Lease is 30ns":                {Lease: 30},
+		`queue "q" is nil`:             {Queues: queues{"q": nil}},
+		`name of a queue is ""`:        {Queues: queues{"": newQueue()}},
+		"apply sqlite/1_outbox.up.sql": {ManualMigration: true},
+	} {
+		_, err := outbox.New(ctx, onSQLite(t).db, opts)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestSQLiteWithoutBusyTimeoutGetsAWarning(t *testing.T) {
+	var log strings.Builder
+	opts := outbox.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	onSQLite(t).boxWith(opts)
+	require.Empty(t, log.String())
+	open(t, "sqlite", filepath.Join(t.TempDir(), "app.db")).boxWith(opts)
+	require.Contains(t, log.String(), "busy_timeout")
+}
+
+func TestProcessesStartAtTheSameTime(t *testing.T) {
+	onBoth(t, func(e env) {
+		require.NoError(e, e.db.Ping()) // switches SQLite to WAL, which does not wait for others
+		var starts sync.WaitGroup
+		for range 8 {
+			starts.Go(func() {
+				_, err := outbox.New(ctx, e.db, outbox.Options{})
+				assert.NoError(e, err)
+			})
+		}
+		starts.Wait()
+	})
+}
+
+func TestNewerTablesAreRefused(t *testing.T) {
+	onBoth(t, func(e env) {
+		e.box(newQueue())
+		e.exec(`INSERT INTO memsqs_outbox_versions VALUES (1000)`)
+		_, err := outbox.New(ctx, e.db, outbox.Options{})
+		require.ErrorContains(e, err, "have version 1000")
+	})
+}
+
+// Users have such tables and rows. Never adapt them to a change of the package.
+func TestDataOfVersion1(t *testing.T) {
+	onBoth(t, func(e env) {
+		dialect := path.Base(e.Name())
+		script := strings.ReplaceAll(string(must(fs.ReadFile(outbox.Schema(), dialect+"/1_outbox.up.sql"))), "\r", "")
+		require.Equal(e, map[string]string{"sqlite": "5db3c4984f0c2f48", "postgres": "13a61154b38ea0cd"}[dialect],
+			fmt.Sprintf("%.8x", sha256.Sum256([]byte(script))), "a released file has changed")
+		e.exec(script)
+		e.exec(`INSERT INTO memsqs_outbox (queue, state, created_at, send_at, unique_key, taken, error, size, group_id, deduplication_id, delay, trace_header, attributes, body) VALUES
+			('q', 'refused', 1, 2, 'late', TRUE, 'why', 30, 'a', 'd', 0, 'Root=1', '{"b":{"type":"Binary","binary":"AP8="},"outbox-id":{"type":"String","string":"1"}}', 'a1'),
+			('q', 'blocked', 3000000, 0, NULL, FALSE, '', 18, 'a', '', NULL, '', '{"outbox-id":{"type":"String","string":"2"}}', 'a2'),
+			('q', 'waiting', 4, 99999999999000000, 'early', FALSE, '', 18, 'a', '', NULL, '', '{"outbox-id":{"type":"String","string":"3"}}', 'a3')`)
+		e.exec(`INSERT INTO memsqs_outbox_handled VALUES ('kind:', 'ee9bf51eaddb752ee20e28bfac83f6a2', 99999999999000000)`)
+
+		q := newFIFOQueue()
+		box := e.box(q)
+		e.boxWith(outbox.Options{ManualMigration: true})
+		require.Equal(e, outbox.Stats{Waiting: 2, Due: 1, Blocked: 1, Refused: 1, OldestDue: time.Unix(3, 0)}, must(box.Stats(ctx))["q"])
+		require.Equal(e, []outbox.Refusal{{ID: 1, Queue: "q", Key: "late", Reason: "why", Message: memsqs.SendInput{
+			Body: "a1", GroupID: "a", DeduplicationID: "d", Delay: new(time.Duration), TraceHeader: "Root=1",
+			Attributes: map[string]memsqs.Attribute{
+				"b":         {DataType: "Binary", BinaryValue: []byte{0, 0xff}},
+				"outbox-id": {DataType: "String", StringValue: "1"},
+			},
+		}}}, must(box.Refused(ctx, 10)))
+		require.False(e, must(box.Cancel(ctx, e.db, "late")))
+		require.True(e, must(box.Cancel(ctx, e.db, "early")))
+		require.True(e, must(box.Retry(ctx, 1)))
+		require.NoError(e, box.SendAt(ctx, e.db, "q", memsqs.SendInput{Body: "17", GroupID: "a"}, time.Unix(1, 0), "nightly"))
+		e.run(box)
+		e.awaitRows(0)
+		require.Equal(e, []string{"a1", "a2", "17"}, bodies(q, ""))
+		route := outbox.RouteOnce(box, "", func(context.Context, *sql.Tx, memsqs.Message, int) error { return errors.New("handled again") })
+		require.NoError(e, pubsub.ByKind(route)(ctx, q.Peek(3)[2].Message))
+	})
+}

@@ -1,0 +1,168 @@
+package outbox
+
+import (
+	"context"
+	"database/sql"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+)
+
+// Users have applied these files, so never change one. Add a file and raise schemaVersion.
+//
+//go:embed schema
+var schema embed.FS
+
+const schemaVersion = 1
+
+// Schema returns the SQL for the tables, for migration tools. The directories "sqlite" and
+// "postgres" have one file for each version, starting with "1_outbox.up.sql". Later releases only
+// add files. The names of all tables start with "memsqs_outbox".
+func Schema() fs.FS {
+	sub, _ := fs.Sub(schema, "schema") // fails only for a malformed path
+	return sub
+}
+
+// A dialect has what differs between the databases. Statements are written for PostgreSQL.
+type dialect struct {
+	name      string
+	hasTables string            // a query
+	inList    string            // a format
+	translate *strings.Replacer // a statement
+}
+
+// idIn returns a condition that is true for the given rows.
+//
+// The table is nearly empty most of the time. Then PostgreSQL gives prepared statements plans that
+// read all rows, and keeps them for a while when a backlog comes. So statements that change many
+// rows have their ids in the text, and no statement has a join, which would take quadratic time.
+func (d *dialect) idIn(ids []int64) string { return fmt.Sprintf(d.inList, idList(ids)) }
+
+// idList returns the ids with commas between them.
+func idList(ids []int64) string {
+	list, _ := json.Marshal(ids)
+	return string(list[1 : len(list)-1])
+}
+
+// inParameter is true for the rows whose idList is $1. Queries use it instead of idIn, because
+// drivers cache each text of a query.
+const inParameter = `id = ANY (ARRAY(SELECT unnest(string_to_array($1, ',')::bigint[])))`
+
+var (
+	postgres = &dialect{
+		name:      "postgres",
+		hasTables: `SELECT to_regclass('memsqs_outbox_versions') IS NOT NULL`,
+		inList:    `id = ANY ('{%s}')`,
+		translate: strings.NewReplacer(),
+	}
+	sqlite = &dialect{
+		name:      "sqlite",
+		hasTables: `SELECT count(*) FROM sqlite_master WHERE name = 'memsqs_outbox_versions'`,
+		inList:    `id IN (%s)`,
+		translate: strings.NewReplacer(
+			inParameter, "id IN (SELECT value FROM json_each('[' || ?1 || ']'))",
+			"= ANY (ARRAY(", "IN (SELECT * FROM (",
+			"$", "?",
+			"FOR UPDATE SKIP LOCKED", "", // there is only one writer
+			"FOR SHARE", "",
+		),
+	}
+)
+
+// open finds out which database b has, and brings its tables up to date.
+func (b *Box) open(ctx context.Context) error {
+	if err := b.db.PingContext(ctx); err != nil {
+		return err
+	}
+	var product string
+	var busyTimeout int
+	if err := b.db.QueryRowContext(ctx, `SELECT version()`).Scan(&product); strings.HasPrefix(product, "PostgreSQL") {
+		b.dialect = postgres
+	} else if err2 := b.db.QueryRowContext(ctx, `PRAGMA busy_timeout`).Scan(&busyTimeout); err2 == nil {
+		b.dialect = sqlite
+	} else {
+		return fmt.Errorf("the database of %T is neither PostgreSQL nor SQLite: %w", b.db.Driver(), errors.Join(err, err2))
+	}
+	if b.dialect == sqlite && busyTimeout == 0 && b.db.Stats().MaxOpenConnections != 1 {
+		b.opts.Logger.Warn("outbox: concurrent writes will fail with SQLITE_BUSY; set a busy_timeout, or call SetMaxOpenConns(1)")
+	}
+
+	version, err := b.version(ctx)
+	for err == nil && version < schemaVersion {
+		before, file := version, fmt.Sprintf("%s/%d_outbox.up.sql", b.dialect.name, version+1)
+		if b.opts.ManualMigration {
+			return fmt.Errorf("the tables have version %d, not %d; apply %s of outbox.Schema", version, schemaVersion, file)
+		}
+		// PostgreSQL runs the script as one transaction. On SQLite, it can be repeated after a
+		// crash. A failure does not matter if another process has won the race to apply it.
+		script, failure := fs.ReadFile(Schema(), file)
+		if failure == nil {
+			_, failure = b.db.ExecContext(ctx, string(script))
+		}
+		if version, err = b.version(ctx); version <= before {
+			return errors.Join(fmt.Errorf("cannot apply %s", file), failure, err)
+		}
+	}
+	if version > schemaVersion {
+		return fmt.Errorf("the tables have version %d, but this program knows only %d; update its module outbox", version, schemaVersion)
+	}
+	return err
+}
+
+// version returns the version of the tables, or 0 if there are none.
+func (b *Box) version(ctx context.Context) (version int, err error) {
+	var exist bool
+	if err = b.db.QueryRowContext(ctx, b.dialect.hasTables).Scan(&exist); exist {
+		err = b.db.QueryRowContext(ctx, `SELECT coalesce(max(version), 0) FROM memsqs_outbox_versions`).Scan(&version)
+	}
+	return version, err
+}
+
+// exec runs a statement, and returns how many rows it has changed.
+func (b *Box) exec(ctx context.Context, tx Tx, statement string, args ...any) (int64, error) {
+	if tx == nil || tx == (*sql.Tx)(nil) {
+		return 0, errors.New("the transaction is nil; pass the *sql.DB if you have none")
+	}
+	result, err := tx.ExecContext(ctx, b.dialect.translate.Replace(statement), args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
+// query returns a T for each row of a statement. The function fields says where the columns go.
+func query[T any](ctx context.Context, b *Box, fields func(*T) []any, statement string, args ...any) ([]T, error) {
+	rows, err := b.db.QueryContext(ctx, b.dialect.translate.Replace(statement), args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	var all []T
+	for rows.Next() {
+		var row T
+		if err := rows.Scan(fields(&row)...); err != nil {
+			return nil, err
+		}
+		all = append(all, row)
+	}
+	return all, rows.Err()
+}
+
+// transact calls f in a transaction, and commits it if f returns nil.
+func (b *Box) transact(ctx context.Context, opts *sql.TxOptions, f func(*sql.Tx) error) error {
+	tx, err := b.db.BeginTx(ctx, opts)
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	defer tx.Rollback()
+	if err := f(tx); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("commit transaction: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package outbox
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// The limits of a round.
+const (
+	maxRows  = 500
+	maxBytes = 8 << 20
+)
+
+// A dueRow has the columns that decide whether a row is part of a round.
+type dueRow struct {
+	id, createdAt, sendAt int64
+	size                  int
+	group                 string
+	cancellable           bool
+	afterRefusal          bool // its FIFO group has a refused row
+}
+
+// firstDue returns the first due rows in the order of sending.
+//
+// Rows to send at once are ordered by id, because the clocks of their senders can differ. Scheduled
+// rows are ordered by time. The two lists are merged by time, so neither starves the other.
+func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
+	list := func(condition string) string {
+		return `SELECT * FROM (
+			SELECT id, created_at, send_at, size, group_id, unique_key IS NOT NULL AND NOT taken,
+				$4 AND group_id IN (SELECT group_id FROM memsqs_outbox WHERE queue = $1 AND state = 'refused')
+			FROM memsqs_outbox WHERE queue = $1 AND state = 'waiting' AND ` + condition + `
+			ORDER BY send_at, id LIMIT $3) AS list`
+	}
+	all, err := query(ctx, r.Box, func(d *dueRow) []any {
+		return []any{&d.id, &d.createdAt, &d.sendAt, &d.size, &d.group, &d.cancellable, &d.afterRefusal}
+	}, list(`send_at <= 0`)+` UNION ALL `+list(`send_at BETWEEN 1 AND $2`)+` ORDER BY send_at, id`,
+		r.name, time.Now().UnixMicro(), maxRows, isFIFO(r.queue))
+
+	n := slices.IndexFunc(all, func(d dueRow) bool { return d.sendAt > 0 })
+	if n < 0 {
+		n = len(all)
+	}
+	atOnce, scheduled := all[:n], all[n:]
+	var due []dueRow
+	for size := 0; len(due) < min(len(all), maxRows) && size < maxBytes; size += due[len(due)-1].size {
+		if len(scheduled) == 0 || len(atOnce) > 0 && atOnce[0].createdAt < scheduled[0].sendAt {
+			due, atOnce = append(due, atOnce[0]), atOnce[1:]
+		} else {
+			due, scheduled = append(due, scheduled[0]), scheduled[1:]
+		}
+	}
+	return due, err
+}
+
+// next returns the rows of the next round, in order. It is then too late to cancel them.
+func (r *relay) next(ctx context.Context) ([]row, error) {
+	due, err := r.firstDue(ctx)
+	if err != nil || len(due) == 0 {
+		return nil, err
+	}
+	var blocked, cancellable, wanted []int64
+	for _, d := range due {
+		if d.afterRefusal {
+			blocked = append(blocked, d.id)
+			continue
+		}
+		if d.cancellable {
+			cancellable = append(cancellable, d.id)
+		}
+		wanted = append(wanted, d.id)
+	}
+
+	// Blocked rows leave the index, so they cost later rounds nothing. FOR SHARE makes Retry and
+	// Discard wait, so that they see each row that they must unblock.
+	const stillRefused = `EXISTS (SELECT 1 FROM memsqs_outbox WHERE state = 'refused' AND queue = m.queue AND group_id = m.group_id FOR SHARE)`
+	if err := r.update(ctx, blocked, `state = 'blocked'`, stillRefused); err != nil {
+		return nil, err
+	}
+	// This commits before the send, so Cancel tells the truth even after a crash.
+	if err := r.update(ctx, cancellable, `taken = TRUE`, `TRUE`); err != nil || len(wanted) == 0 {
+		return nil, err
+	}
+	loaded, err := query(ctx, r.Box, (*row).fields,
+		`SELECT id, `+messageColumns+` FROM memsqs_outbox WHERE `+inParameter+` AND (unique_key IS NULL OR taken)`, idList(wanted))
+
+	byID := make(map[int64]row, len(loaded))
+	for _, row := range loaded {
+		byID[row.id] = row
+	}
+	var rows []row
+	gap := make(map[string]bool) // the FIFO groups in which a row was skipped
+	for _, d := range due {
+		if row, ok := byID[d.id]; !ok {
+			gap[d.group] = isFIFO(r.queue)
+		} else if !gap[d.group] {
+			rows = append(rows, row)
+		}
+	}
+	return rows, err
+}
+
+// update changes the given rows if they meet a condition. It skips rows that the application has
+// locked, for example with a Cancel that may still roll back.
+func (r *relay) update(ctx context.Context, ids []int64, change, condition string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	n, err := r.exec(ctx, r.db, `UPDATE memsqs_outbox SET `+change+` WHERE id = ANY (ARRAY(
+		SELECT id FROM memsqs_outbox AS m WHERE `+r.dialect.idIn(ids)+` AND state <> 'refused' AND `+condition+` FOR UPDATE SKIP LOCKED))`)
+	if n > 0 {
+		r.changed.notify()
+	}
+	return err
+}

@@ -1,0 +1,120 @@
+package outbox
+
+import (
+	"context"
+	"database/sql"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// Stats are the numbers of rows for one queue.
+type Stats struct {
+	Waiting   int       // all rows except the refused ones
+	Due       int       // the waiting rows whose time has come
+	Blocked   int       // the due rows behind a refused row of their FIFO group
+	Refused   int       // see [Box.Refused]
+	OldestDue time.Time // when the oldest due row became due; zero if there is none
+}
+
+// Stats returns the numbers by the name of the queue. It includes queues that have rows but are not
+// in [Options]. It reads all rows.
+func (b *Box) Stats(ctx context.Context) (map[string]Stats, error) {
+	type counts struct {
+		Stats
+		queue  string
+		oldest sql.NullInt64
+	}
+	all, err := query(ctx, b, func(c *counts) []any {
+		return []any{&c.queue, &c.Waiting, &c.Due, &c.Blocked, &c.Refused, &c.oldest}
+	}, `SELECT queue,
+			count(*) FILTER (WHERE state <> 'refused'),
+			count(*) FILTER (WHERE state <> 'refused' AND send_at <= $1),
+			count(*) FILTER (WHERE state = 'blocked'),
+			count(*) FILTER (WHERE state = 'refused'),
+			min(coalesce(nullif(send_at, 0), created_at)) FILTER (WHERE state <> 'refused' AND send_at <= $1)
+		FROM memsqs_outbox GROUP BY queue`, time.Now().UnixMicro())
+	if err != nil {
+		return nil, wrap("stats", err)
+	}
+	stats := make(map[string]Stats)
+	for name := range b.opts.Queues {
+		stats[name] = Stats{}
+	}
+	for _, c := range all {
+		if c.oldest.Valid {
+			c.OldestDue = time.UnixMicro(c.oldest.Int64)
+		}
+		stats[c.queue] = c.Stats
+	}
+	return stats, nil
+}
+
+// A Refusal is a message that its queue has refused, for example because the queue has a smaller
+// size limit than [Box.Send] could know.
+type Refusal struct {
+	ID      int64 // for Retry and Discard
+	Queue   string
+	Key     string // from SendAt
+	Reason  string // the text of the queue's error
+	Message memsqs.SendInput
+}
+
+// Refused returns the oldest refused messages, at most limit. Each stays in the database, and
+// blocks its FIFO group, until you call [Box.Retry] or [Box.Discard].
+func (b *Box) Refused(ctx context.Context, limit int) ([]Refusal, error) {
+	if limit < 1 {
+		return nil, invalid("the limit is %d; it must be positive", limit)
+	}
+	type refusedRow struct {
+		row
+		Refusal
+	}
+	rows, err := query(ctx, b, func(r *refusedRow) []any { return append(r.fields(), &r.Queue, &r.Key, &r.Reason) },
+		// With a plain ORDER BY id, SQLite reads the whole table.
+		`SELECT id, `+messageColumns+`, queue, coalesce(unique_key, ''), error
+		FROM memsqs_outbox WHERE state = 'refused' ORDER BY +id LIMIT $1`, limit)
+	var refusals []Refusal
+	for _, r := range rows {
+		r.decode() // if it fails, Reason says so
+		r.ID, r.Message = r.id, r.in
+		refusals = append(refusals, r.Refusal)
+	}
+	return refusals, wrap("refused messages", err)
+}
+
+// Retry lets [Box.Run] send a refused message again, and then the rest of its FIFO group. It
+// reports whether there was a refused message with this id.
+func (b *Box) Retry(ctx context.Context, id int64) (bool, error) {
+	ok, err := b.resolve(ctx, id, `UPDATE memsqs_outbox SET state = 'waiting', error = ''`)
+	return ok, wrap("retry", err)
+}
+
+// Discard deletes a refused message, so that the rest of its FIFO group is sent. It reports
+// whether there was a refused message with this id.
+func (b *Box) Discard(ctx context.Context, id int64) (bool, error) {
+	ok, err := b.resolve(ctx, id, `DELETE FROM memsqs_outbox`)
+	return ok, wrap("discard", err)
+}
+
+// resolve applies a change to a refused row, and unblocks its group.
+func (b *Box) resolve(ctx context.Context, id int64, change string) (bool, error) {
+	defer b.changed.notify()
+	var opts sql.TxOptions
+	if b.dialect == postgres {
+		opts.Isolation = sql.LevelReadCommitted // to see rows that were blocked while the change waited
+	}
+	err := b.transact(ctx, &opts, func(tx *sql.Tx) error {
+		var queue, group string
+		change = b.dialect.translate.Replace(change + ` WHERE id = $1 AND state = 'refused' RETURNING queue, group_id`)
+		if err := tx.QueryRowContext(ctx, change, id).Scan(&queue, &group); err != nil {
+			return err
+		}
+		_, err := b.exec(ctx, tx, `UPDATE memsqs_outbox SET state = 'waiting' WHERE state = 'blocked' AND queue = $1 AND group_id = $2`, queue, group)
+		return err
+	})
+	if err == sql.ErrNoRows {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,126 @@
+// Package outbox sends messages as part of your own database transaction, now or at any later
+// time, and lets each message take effect once. It works with SQLite and PostgreSQL through
+// database/sql, and with queues in memory, in a file and on Amazon SQS.
+//
+//	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"mail": mail}})
+//	go box.Run(ctx)
+//	err = box.Send(ctx, tx, "mail", in) // sent if tx commits, and only then
+//
+// [Box.Send] stores the message in a table. [Box.Run] moves it to its queue, and deletes the row
+// when the queue has the message. A queue in memory loses the message in a crash, so use package
+// durable or Amazon SQS for messages that must survive.
+//
+// After a crash or a lost answer, a queue can get a message twice. [Box.Once] ignores the second.
+//
+// # SQLite
+//
+// Run writes to the database while your program does. So connections must wait for each other,
+// and transactions must lock the database when they begin. With modernc.org/sqlite, open
+//
+//	app.db?_pragma=busy_timeout(10000)&_pragma=journal_mode(wal)&_txlock=immediate
+//
+// If many goroutines write, also call SetMaxOpenConns(1), because SQLite's own waiting is slow and
+// unfair. The database ":memory:" needs that call, too. Use another file than package durable.
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"maps"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// Options are the options of [New].
+type Options struct {
+	// Queues are the queues to which the Box sends, by names of your choice. Each row has such a
+	// name, so keep a name as long as messages wait for it.
+	//
+	// If you wrap a queue, follow the rules at [pubsub.Sender]. Otherwise the Box cannot wait for
+	// the disk of a durable queue that has a SyncInterval.
+	Queues map[string]pubsub.Sender
+
+	// PollInterval is how often Run looks for messages of other processes, with one query. Run
+	// looks sooner after a send through the same Box, and when a scheduled message is due. Zero
+	// means 50 milliseconds.
+	PollInterval time.Duration
+
+	// Lease is how long the messages for a queue wait if a process dies while it sends to that
+	// queue, at least 10 milliseconds. Zero means 10 seconds. If the clocks of two processes differ
+	// by more than half of it, both may send the same message.
+	Lease time.Duration
+
+	// ManualMigration keeps New from creating or changing tables. Apply [Schema] yourself.
+	ManualMigration bool
+
+	// Logger logs refused messages and the errors of Run. Nil means slog.Default().
+	Logger *slog.Logger
+}
+
+// A Box is an outbox in a database. Use [New] to create one. All methods are safe for concurrent
+// use, and many processes can have a Box for the same database.
+type Box struct {
+	db      *sql.DB
+	dialect *dialect
+	opts    Options // with defaults
+	changed signal  // there may be due rows soon
+}
+
+// New returns the outbox in db, which is SQLite 3.38 or later, or PostgreSQL. It creates the
+// tables of [Schema] if they are missing, and refuses tables of a newer version.
+func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
+	switch {
+	case db == nil:
+		return nil, invalid("the database is nil")
+	case opts.PollInterval < 0:
+		return nil, invalid("PollInterval is %v; it must be positive, or 0 for 50ms", opts.PollInterval)
+	case opts.Lease != 0 && opts.Lease < 10*time.Millisecond:
+		return nil, invalid("Lease is %v; it must be at least 10ms, or 0 for 10s", opts.Lease)
+	}
+	for name, q := range opts.Queues {
+		if q == nil {
+			return nil, invalid("queue %q is nil", name)
+		}
+		if err := checkName("the name of a queue", name); err != nil {
+			return nil, err
+		}
+	}
+	opts.Queues = maps.Clone(opts.Queues)
+	opts.PollInterval = cmp.Or(opts.PollInterval, 50*time.Millisecond)
+	opts.Lease = cmp.Or(opts.Lease, 10*time.Second)
+	opts.Logger = cmp.Or(opts.Logger, slog.Default())
+
+	b := &Box{db: db, opts: opts, changed: make(signal, 1)}
+	if err := b.open(ctx); err != nil {
+		return nil, fmt.Errorf("outbox: %w", err)
+	}
+	return b, nil
+}
+
+// checkName refuses a text that a database cannot store in an index.
+func checkName(what, s string) error {
+	if s == "" || len(s) > 512 || !utf8.ValidString(s) || strings.Contains(s, "\x00") {
+		return invalid("%s is %.64q (%d bytes); it must have 1 to 512 bytes of UTF-8, without U+0000", what, s, len(s))
+	}
+	return nil
+}
+
+// invalid returns the error for a wrong argument.
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("outbox: %w", &memsqs.Error{Code: memsqs.ErrInvalidParameterValue, Detail: fmt.Sprintf(format, args...)})
+}
+
+// wrap says what has failed. It returns nil if err is nil.
+func wrap(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("outbox: %s: %w", what, err)
+}

@@ -1,0 +1,170 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// A relay moves the rows for one queue, in rounds. It holds no transaction or connection while it
+// calls the queue, so a slow queue never blocks the application.
+//
+// Each round starts at the first due row. There is no cursor, because PostgreSQL commits ids out
+// of order. The lease only avoids duplicates: if two relays work at once, each still sends a FIFO
+// group from its first row on, so the first copies arrive in order.
+type relay struct {
+	*Box
+	name  string
+	queue pubsub.Sender
+	due   signal
+
+	owner   string    // of the lease
+	renewed time.Time // zero without the lease
+
+	// sent are the rows that the queue has accepted. They are kept until they are deleted, so a
+	// database that refuses writes does not flood the queue with copies.
+	sent []int64
+}
+
+func (r *relay) run(ctx context.Context) {
+	sendCtx, cancel := outlive(ctx, stopTime)
+	defer cancel()
+	dbCtx, cancel := outlive(ctx, 2*stopTime)
+	defer cancel()
+	defer r.release(dbCtx)
+
+	for failures := 0; ctx.Err() == nil; {
+		if !wait(ctx, r.due, r.opts.Lease/10) { // keep the lease while more rows may follow
+			r.release(dbCtx)
+			if !wait(ctx, r.due, math.MaxInt64) {
+				return
+			}
+		}
+		switch err := r.round(dbCtx, sendCtx); err {
+		case nil:
+			failures = 0
+		case errLeased:
+			wait(ctx, nil, r.opts.Lease/10)
+			r.changed.notify()
+		default:
+			r.opts.Logger.Warn("outbox: cannot move messages now", "queue", r.name, "error", err)
+			r.release(dbCtx) // another process may be able to reach the queue
+			failures++
+			wait(ctx, nil, backoff(failures))
+			r.due.notify()
+		}
+	}
+}
+
+// round moves the first due rows. An error of the queue counts only if it has accepted none.
+func (r *relay) round(ctx, sendCtx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*stepTime)
+	defer cancel()
+	if err := r.deleteSent(ctx); err != nil {
+		return err
+	}
+	if err := r.renew(ctx); err != nil {
+		return err
+	}
+	rows, err := r.next(ctx)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	for i := range rows {
+		if err := rows[i].decode(); err != nil {
+			return r.refuse(ctx, rows[i].id, err)
+		}
+	}
+
+	sendCtx, cancel = context.WithTimeout(sendCtx, stepTime)
+	defer cancel()
+	var errs []error
+	done := make(signal)
+	go func() {
+		defer close(done)
+		errs = publish(sendCtx, r.queue, rows)
+	}()
+	for !wait(context.Background(), done, r.opts.Lease/5) {
+		r.renew(ctx) // the next round notices a failure
+	}
+
+	var failure error
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			r.sent = append(r.sent, rows[i].id)
+		case errors.Is(err, pubsub.ErrHeldBack):
+		case isRefusal(r.queue, rows[i].in, err):
+			failure = cmp.Or(failure, r.refuse(ctx, rows[i].id, err))
+		default:
+			failure = err
+		}
+	}
+	if len(r.sent) == 0 {
+		return failure
+	}
+	return r.deleteSent(ctx)
+}
+
+// deleteSent deletes the rows that the queue has accepted, as soon as their messages are safe.
+func (r *relay) deleteSent(ctx context.Context) error {
+	if len(r.sent) == 0 {
+		return nil
+	}
+	if err := flush(ctx, r.queue); err != nil {
+		r.sent = nil // the queue may have lost them
+		return err
+	}
+	// A row that another relay has marked as refused must stay, because rows may wait behind it.
+	if _, err := r.exec(ctx, r.db, `DELETE FROM memsqs_outbox WHERE `+r.dialect.idIn(r.sent)+` AND state <> 'refused'`); err != nil {
+		return err
+	}
+	r.sent = nil
+	r.changed.notify() // to find the time of the next row
+	return nil
+}
+
+// refuse sets a row aside until an operator retries or discards it.
+func (r *relay) refuse(ctx context.Context, id int64, reason error) error {
+	r.opts.Logger.Error("outbox: a message is refused; it waits for Retry or Discard", "queue", r.name, "id", id, "error", reason)
+	text := strings.ToValidUTF8(strings.ReplaceAll(reason.Error(), "\x00", "?"), "?")
+	_, err := r.exec(ctx, r.db, `UPDATE memsqs_outbox SET state = 'refused', error = $1 WHERE id = $2`, text, id)
+	r.changed.notify()
+	return err
+}
+
+var errLeased = errors.New("another process has the lease")
+
+// renew takes or extends the lease. A lease from the future has expired, too: a clock was wrong.
+func (r *relay) renew(ctx context.Context) error {
+	now := time.Now()
+	if now.Sub(r.renewed) < r.opts.Lease/5 {
+		return nil
+	}
+	n, err := r.exec(ctx, r.db, `
+		INSERT INTO memsqs_outbox_leases AS l (queue, owner, renewed_at, duration) VALUES ($1, $2, $3, $4)
+		ON CONFLICT (queue) DO UPDATE SET owner = $2, renewed_at = $3, duration = $4
+		WHERE l.owner = $2 OR abs($3 - l.renewed_at) > l.duration`,
+		r.name, r.owner, now.UnixMicro(), r.opts.Lease.Microseconds())
+	if n == 0 {
+		return cmp.Or(err, errLeased)
+	}
+	r.renewed = now
+	return nil
+}
+
+// release gives up the lease. If that fails, the lease expires.
+func (r *relay) release(ctx context.Context) {
+	if r.renewed.IsZero() {
+		return
+	}
+	r.renewed = time.Time{}
+	ctx, cancel := context.WithTimeout(ctx, stepTime)
+	defer cancel()
+	r.exec(ctx, r.db, `DELETE FROM memsqs_outbox_leases WHERE queue = $1 AND owner = $2`, r.name, r.owner)
+}

@@ -1,0 +1,121 @@
+package outbox
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+const (
+	firstPoll = 4 * time.Millisecond // after a send
+	stepTime  = 30 * time.Second     // for each step of Run; far less than deduplication lasts
+	stopTime  = 2 * time.Second      // at a stop, for the last sends, and once more to record them
+)
+
+var backoff = pubsub.Exponential(50*time.Millisecond, 5*time.Second)
+
+// Run moves due messages to their queues, and removes old records of [Box.Once]. It logs the
+// errors of the database and of the queues, and tries again. A queue that is down or full does not
+// hold up the others. Rows for queues that are not in [Options] stay in the database.
+//
+// When ctx is done, Run takes up to four seconds to finish its sends, and returns nil. Close the
+// queues and the database after that.
+//
+// Several processes can call Run. One of them at a time sends to each queue.
+func (b *Box) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { b.prune(ctx) })
+	due := make(map[string]signal)
+	for name, q := range b.opts.Queues {
+		r := &relay{Box: b, name: name, queue: q, owner: rand.Text(), due: make(signal, 1)}
+		due[name] = r.due
+		running.Go(func() { r.run(ctx) })
+	}
+
+	// Package database/sql does not tell us of a commit. So look soon after a send, and then less
+	// and less often.
+	first := min(firstPoll, b.opts.PollInterval)
+	for pause, failures := first, 0; len(due) > 0 && ctx.Err() == nil; {
+		next, err := b.poll(ctx, due)
+		if err != nil && ctx.Err() == nil {
+			b.opts.Logger.Warn("outbox: cannot read the database", "error", err)
+			failures++
+			wait(ctx, nil, backoff(failures))
+			continue
+		}
+		failures = 0
+		if wait(ctx, b.changed, min(pause, next)) {
+			pause = first
+			wait(ctx, nil, first)
+		} else {
+			pause += min(pause, b.opts.PollInterval-pause)
+		}
+	}
+	return nil
+}
+
+// poll notifies the queues that have due rows, and returns the time until the next look.
+func (b *Box) poll(ctx context.Context, due map[string]signal) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTime)
+	defer cancel()
+	var names []any
+	var values []string
+	for name := range due {
+		names = append(names, name)
+		values = append(values, fmt.Sprintf("($%d)", len(names)))
+	}
+	type first struct {
+		queue  string
+		sendAt sql.NullInt64
+	}
+	firsts, err := query(ctx, b, func(f *first) []any { return []any{&f.queue, &f.sendAt} }, `
+		SELECT column1, (SELECT send_at FROM memsqs_outbox WHERE queue = column1 AND state = 'waiting' ORDER BY send_at LIMIT 1)
+		FROM (VALUES `+strings.Join(values, ", ")+`) AS queues`, names...)
+	next := b.opts.PollInterval
+	for _, f := range firsts {
+		if d := time.Until(time.UnixMicro(f.sendAt.Int64)); d > 0 {
+			next = min(next, d)
+		} else if f.sendAt.Valid {
+			due[f.queue].notify()
+		}
+	}
+	return next, err
+}
+
+// A signal wakes one goroutine. It has a buffer of one.
+type signal chan struct{}
+
+func (s signal) notify() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// wait reports whether s was notified before d has passed and before ctx is done.
+func wait(ctx context.Context, s signal, d time.Duration) bool {
+	select {
+	case <-s:
+		return true
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// outlive returns a context that ends d after ctx.
+func outlive(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		wait(longer, nil, d)
+		cancel()
+	})
+	return longer, cancel
+}

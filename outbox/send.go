@@ -1,0 +1,143 @@
+package outbox
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// IDAttribute is the attribute by which [Box.Once] recognises a message. A Box sets it in each
+// message. Unlike the id from the queue, it stays the same when the message is sent again or
+// redriven.
+const IDAttribute = "outbox-id"
+
+// A Tx is a transaction in the database of the Box, usually a [*sql.Tx]. Pass the [*sql.DB] for a
+// call that commits by itself.
+type Tx interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+}
+
+// Send stores a message for the named queue. [Box.Run] sends it if tx commits, and only then.
+//
+// The message can have nine attributes, because Send adds [IDAttribute]. For a FIFO queue, it
+// needs a GroupID. Without a DeduplicationID it gets a unique one, even if the queue has
+// ContentBasedDeduplication. The messages of a group keep their order within a transaction, and
+// if one transaction commits before another begins.
+//
+// For an unknown queue or an invalid message, the error wraps a [*memsqs.Error], and tx is untouched.
+func (b *Box) Send(ctx context.Context, tx Tx, queue string, in memsqs.SendInput) error {
+	return b.SendAt(ctx, tx, queue, in, time.Time{}, "")
+}
+
+// SendAt is like [Box.Send], but the message waits in the database until the given time. It joins
+// its FIFO group at that time. The zero time, or a time in the past, means now.
+//
+// A key, if it is not empty, names the message for [Box.Cancel] and makes it unique: while a
+// message with that key waits, for any queue, SendAt does nothing and returns nil. To replace the
+// message, call Cancel first. The key is free again as soon as Run begins to send the message.
+//
+// Calls with the same key, queue, body and non-zero time produce the same [IDAttribute]. So if a
+// late process schedules a job that has just been sent, [Box.Once] ignores the second message.
+func (b *Box) SendAt(ctx context.Context, tx Tx, queue string, in memsqs.SendInput, when time.Time, key string) error {
+	q, ok := b.opts.Queues[queue]
+	if !ok {
+		return invalid("unknown queue %q; Options.Queues has %q", queue, slices.Sorted(maps.Keys(b.opts.Queues)))
+	}
+	if err := checkName("the key", key); key != "" && err != nil {
+		return err
+	}
+	if when.Year() > 9999 {
+		return invalid("the time is %v; it must be before the year 10000", when)
+	}
+	now, sendAt := time.Now(), int64(0)
+	if when.After(now) {
+		sendAt = when.Add(time.Microsecond - 1).UnixMicro() // never early
+	}
+
+	// The time comes first so that Once appends to its index.
+	id := fmt.Sprintf("%x-%s", now.UnixMilli(), rand.Text())
+	if key != "" && !when.IsZero() {
+		same := fmt.Appendf(nil, "%s\x00%s\x00%d\x00%s", key, queue, when.UnixMicro(), in.Body)
+		id = fmt.Sprintf("%.16x", sha256.Sum256(same))
+	}
+	attributes := make(map[string]memsqs.Attribute, len(in.Attributes)+1)
+	maps.Copy(attributes, in.Attributes)
+	attributes[IDAttribute] = memsqs.Attribute{DataType: "String", StringValue: id}
+	if len(attributes) > 10 {
+		return invalid("the message has %d attributes; it can have 9, because the outbox adds one", len(attributes)-1)
+	}
+	in.Attributes = attributes
+	if err := check(ctx, queue, q, in); err != nil {
+		return wrap("send", err)
+	}
+
+	stored := make(map[string]storedAttribute, len(attributes))
+	for name, a := range attributes {
+		stored[name] = storedAttribute(a)
+	}
+	encoded, _ := json.Marshal(stored)
+	statement := `INSERT INTO memsqs_outbox (queue, created_at, send_at, unique_key, size, ` + messageColumns + `)
+		VALUES ($1, $2, $3, nullif($4, ''), $5, $6, $7, $8, $9, $10, $11)`
+	if key != "" {
+		// Unlike DO NOTHING, this locks the waiting row. That message now stands for ours, so it
+		// must not leave before tx ends.
+		statement += ` ON CONFLICT (unique_key) WHERE unique_key IS NOT NULL AND NOT taken
+			DO UPDATE SET taken = FALSE WHERE FALSE`
+	}
+	_, err := b.exec(ctx, tx, statement, queue, now.UnixMicro(), sendAt, key, in.Size(),
+		in.GroupID, in.DeduplicationID, (*int64)(in.Delay), in.TraceHeader, string(encoded), in.Body)
+	b.changed.notify()
+	return wrap("send", err)
+}
+
+// Cancel removes the waiting message with the given key, and reports whether it was in time. If
+// Cancel returns true and tx commits, no queue ever gets the message. It returns false if there is
+// no such message, or if [Box.Run] has begun to send it.
+func (b *Box) Cancel(ctx context.Context, tx Tx, key string) (bool, error) {
+	if err := checkName("the key", key); err != nil {
+		return false, err
+	}
+	n, err := b.exec(ctx, tx, `DELETE FROM memsqs_outbox WHERE unique_key = $1 AND NOT taken`, key)
+	return n > 0, wrap("cancel", err)
+}
+
+const messageColumns = `group_id, deduplication_id, delay, trace_header, attributes, body`
+
+// A storedAttribute is an attribute in the column attributes. Its tags are part of the schema.
+type storedAttribute struct {
+	DataType    string `json:"type"`
+	StringValue string `json:"string,omitempty"`
+	BinaryValue []byte `json:"binary,omitempty"`
+}
+
+// A row is a stored message.
+type row struct {
+	id         int64
+	in         memsqs.SendInput // has no attributes before decode
+	attributes []byte
+}
+
+// fields returns the places for the id and the messageColumns.
+func (r *row) fields() []any {
+	return []any{&r.id, &r.in.GroupID, &r.in.DeduplicationID, &r.in.Delay, &r.in.TraceHeader, &r.attributes, &r.in.Body}
+}
+
+func (r *row) decode() error {
+	var stored map[string]storedAttribute
+	if err := json.Unmarshal(r.attributes, &stored); err != nil {
+		return fmt.Errorf("the column attributes is damaged: %w", err)
+	}
+	r.in.Attributes = make(map[string]memsqs.Attribute, len(stored))
+	for name, a := range stored {
+		r.in.Attributes[name] = memsqs.Attribute(a)
+	}
+	return nil
+}
