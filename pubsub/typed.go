@@ -54,10 +54,11 @@ func (k Kind[T]) Route(handle func(ctx context.Context, m memsqs.Message, v T) e
 	}}
 }
 
-// A Route is the handler for one kind of message. Use [Kind.Route] to create one.
+// A Route is the handler for one kind of message. [Kind.Route] creates one for JSON. Set the
+// fields yourself for other bodies.
 type Route struct {
-	kind   string
-	handle func(context.Context, memsqs.Message) error
+	Kind    string // empty for messages without a kind
+	Handler func(context.Context, memsqs.Message) error
 }
 
 // ByKind returns a Handler for a [Consumer] that passes each message to the route for its kind.
@@ -67,15 +68,15 @@ type Route struct {
 func ByKind(routes ...Route) func(context.Context, memsqs.Message) error {
 	byKind := make(map[string][]Route)
 	for _, r := range routes {
-		if r.handle != nil {
-			byKind[r.kind] = append(byKind[r.kind], r)
+		if r.Handler != nil {
+			byKind[r.Kind] = append(byKind[r.Kind], r)
 		}
 	}
 	return func(ctx context.Context, m memsqs.Message) error {
 		kind := m.Attributes[KindAttribute].StringValue
 		switch found := byKind[kind]; {
 		case len(found) == 1:
-			return found[0].handle(ctx, m)
+			return found[0].Handler(ctx, m)
 		case len(found) > 1:
 			return fmt.Errorf("pubsub: kind %q has %d routes; give ByKind only one", kind, len(found))
 		case kind == "":
