@@ -5,10 +5,18 @@
 //
 // With -addr, it runs until you press Ctrl-C:
 //
-//	go run ./examples/service -addr localhost:8080 -queue jobs.db
+//	go run ./examples/service -addr localhost:8080 -queue jobs.db -db shop.db
 //	curl -d 'mail to Ann' localhost:8080/jobs    # add a job
 //	curl localhost:8080                          # count the jobs
 //	curl -X POST localhost:8080/retry            # try the failed jobs again
+//	curl -d customer=Ann localhost:8080/orders   # an order, with a mail now and a reminder later
+//	curl -X POST localhost:8080/orders/ID/pay    # cancel the reminder, and give a bonus point
+//	curl localhost:8080/outbox                   # count the jobs that are not in the queue yet
+//
+// http://localhost:8080/queues/ shows the queues in a browser. Start reading at jobs.go.
+//
+// -db says where the orders and the outbox are: in an SQLite file, or at a postgres:// URL.
+// Several processes can share them. Without -db, they are lost when the program stops.
 //
 // -queue says where the jobs are: in memory, which loses them when the program stops;
 // in a file; or on Amazon SQS. To try SQS without AWS, start a local endpoint. In a
@@ -21,52 +29,77 @@ package main
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/service/sqs"
-	"github.com/memsqs/memsqs"
-	"github.com/memsqs/memsqs/awssqs"
-	"github.com/memsqs/memsqs/durable"
+	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "modernc.org/sqlite"
+
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
 func main() {
 	queue := flag.String("queue", "memory", `"memory", a file, or the URL of a queue on Amazon SQS`)
+	database := flag.String("db", "", "an SQLite file or a postgres:// URL for the orders (default: a temporary file)")
 	addr := flag.String("addr", "", "serve HTTP on this address until Ctrl-C")
 	flag.Parse()
-	if err := run(*queue, *addr); err != nil {
+	if err := run(*queue, *database, *addr); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(where, addr string) error {
+func run(where, database, addr string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // A second Ctrl-C ends the program at once.
 
+	if database == where {
+		return errors.New("-db and -queue must be different files")
+	}
+	if database == "" {
+		dir, err := os.MkdirTemp("", "service")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		database = filepath.Join(dir, "shop.db")
+	}
+	db, err := openDatabase(database)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
 	jobs, failed, closeQueues, err := open(ctx, where)
 	if err != nil {
 		return err
 	}
 	defer closeQueues()
+	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": jobs}})
+	if err != nil {
+		return err
+	}
+	s := &service{db, box, jobs, failed}
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
 
 	listener, err := net.Listen("tcp", cmp.Or(addr, "localhost:0"))
 	if err != nil {
 		return err
 	}
-	server := http.Server{Handler: handler(jobs, failed)}
+	server := http.Server{Handler: s.handler()}
 	go server.Serve(listener)
 	defer server.Shutdown(context.Background())
 	if addr == "" {
@@ -75,115 +108,22 @@ func run(where, addr string) error {
 			stop()
 		}()
 	}
+	return s.run(ctx)
+}
 
-	consumer := pubsub.Consumer{
-		Queue:           jobs,
-		Handler:         work,
-		Backoff:         pubsub.Exponential(time.Second/2, 5*time.Minute),
-		DeadLetterQueue: failed, // Amazon SQS needs this, and queues in process do not mind.
-		MaxReceiveCount: maxReceiveCount,
+func openDatabase(name string) (*sql.DB, error) {
+	driver, connections := "pgx", 10
+	if !strings.HasPrefix(name, "postgres://") && !strings.HasPrefix(name, "postgresql://") {
+		driver, connections = "sqlite", 1
+		name += "?_pragma=busy_timeout(10000)&_pragma=journal_mode(wal)&_txlock=immediate"
 	}
-	return consumer.Run(ctx) // returns when ctx is done and the jobs in work have ended
-}
-
-const maxReceiveCount = 3 // how often a job is tried
-
-// work does a job. It can get a job twice, for example after a crash.
-func work(ctx context.Context, job memsqs.Message) error {
-	if job.Body == "mail to nobody" {
-		return pubsub.Permanent(errors.New("nobody has no address")) // Another try would not help.
-	}
-	time.Sleep(300 * time.Millisecond) // Replace this with your work, and stop it when ctx is done.
-	log.Printf("done: %s", job.Body)
-	return nil
-}
-
-// A queue is in this process or on Amazon SQS.
-type queue interface {
-	pubsub.Sender
-	pubsub.Receiver
-	Count(context.Context) (memsqs.Stats, error)
-	MoveTo(context.Context, queue) (moved int, err error)
-}
-
-// A localQueue hides no method of its queue: a Consumer needs them to find the dead-letter queue.
-type localQueue struct{ *memsqs.Queue }
-
-func (q localQueue) Count(context.Context) (memsqs.Stats, error) { return q.Stats(), nil }
-func (q localQueue) MoveTo(ctx context.Context, to queue) (int, error) {
-	return q.Redrive(ctx, to.(localQueue).Queue, 0)
-}
-
-type sqsQueue struct{ *awssqs.Queue }
-
-func (q sqsQueue) Count(ctx context.Context) (memsqs.Stats, error) { return q.Stats(ctx) }
-func (q sqsQueue) MoveTo(ctx context.Context, to queue) (int, error) {
-	return q.Redrive(ctx, to.(sqsQueue).Queue, 0)
-}
-
-// open opens the queue of jobs and its dead-letter queue, which gets a job after three failures.
-func open(ctx context.Context, where string) (jobs, failed queue, closeQueues func() error, err error) {
-	newQueue, closeQueues := memsqs.NewQueue, func() error { return nil }
-	switch {
-	case strings.HasPrefix(where, "http"):
-		cfg, err := config.LoadDefaultConfig(ctx)
-		if err != nil {
-			return nil, nil, nil, err
-		}
-		client := sqs.NewFromConfig(cfg)
-		// The first queue needs a redrive policy that names the second.
-		jobs, failed = sqsQueue{awssqs.NewQueue(client, where)}, sqsQueue{awssqs.NewQueue(client, where+"-failed")}
-		_, err = failed.Count(ctx) // fails if the URL is wrong or credentials are missing
-		return jobs, failed, closeQueues, err
-	case where != "memory":
-		store, err := durable.Open(where, durable.Options{})
-		if err != nil {
-			return nil, nil, nil, err
-		}
-		newQueue, closeQueues = store.Queue, store.Close
-	}
-	const twoWeeks = 14 * 24 * time.Hour // After that, a queue drops a message.
-	f, err := newQueue(memsqs.Config{Name: "jobs-failed", Retention: twoWeeks})
+	db, err := sql.Open(driver, name)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
-	j, err := newQueue(memsqs.Config{Name: "jobs", Retention: twoWeeks, DeadLetterQueue: f, MaxReceiveCount: maxReceiveCount})
-	return localQueue{j}, localQueue{f}, closeQueues, err
-}
-
-func handler(jobs, failed queue) http.Handler {
-	mux := http.NewServeMux()
-	handle := func(pattern string, f func(*http.Request) (string, error)) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			text, err := f(r)
-			if _, refused := errors.AsType[*memsqs.Error](err); refused {
-				http.Error(w, err.Error(), http.StatusBadRequest)
-			} else if err != nil {
-				http.Error(w, err.Error(), http.StatusInternalServerError)
-			} else {
-				fmt.Fprintln(w, text)
-			}
-		})
-	}
-	handle("POST /jobs", func(r *http.Request) (string, error) {
-		body, err := io.ReadAll(io.LimitReader(r.Body, 2<<20)) // The queue refuses more than 1 MiB.
-		if err != nil {
-			return "", err
-		}
-		sent, err := jobs.Send(r.Context(), memsqs.SendInput{Body: string(body)})
-		return "accepted as " + sent.MessageID, err
-	})
-	handle("GET /{$}", func(r *http.Request) (string, error) {
-		j, err1 := jobs.Count(r.Context())
-		f, err2 := failed.Count(r.Context())
-		// A job in flight is in work, or has failed and waits for its next try.
-		return fmt.Sprintf("%d waiting, %d in flight, %d failed", j.Visible, j.InFlight, f.Messages), errors.Join(err1, err2)
-	})
-	handle("POST /retry", func(r *http.Request) (string, error) {
-		moved, err := failed.MoveTo(r.Context(), jobs)
-		return fmt.Sprintf("%d moved back", moved), err
-	})
-	return mux
+	db.SetMaxOpenConns(connections)
+	db.SetMaxIdleConns(connections)
+	return db, nil
 }
 
 // demonstrate sends requests to the service and prints them.
@@ -201,7 +141,10 @@ func demonstrate(url string) {
 	}
 	request("POST", "/jobs", "mail to Ann")
 	request("POST", "/jobs", "mail to nobody")
-	for !strings.HasPrefix(request("GET", "/", ""), "0 waiting, 0 in flight") {
+	id := strings.TrimSpace(request("POST", "/orders?customer=ann@example.com", ""))
+	request("POST", "/orders/"+id+"/pay", "")
+	for !strings.Contains(request("GET", "/outbox", ""), " Due:0 ") ||
+		!strings.HasPrefix(request("GET", "/", ""), "0 waiting, 0 in flight") {
 		time.Sleep(500 * time.Millisecond)
 	}
 	request("POST", "/retry", "")

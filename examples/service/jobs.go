@@ -1,0 +1,169 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log"
+	"sync"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// A service is a small shop.
+type service struct {
+	db           *sql.DB
+	box          *outbox.Box
+	jobs, failed queue
+}
+
+type mail struct{ To, Text string }
+
+// The kinds of job.
+const (
+	mailJob   pubsub.Kind[mail]      = "mail"
+	bonusJob  pubsub.Kind[string]    = "bonus" // for this customer
+	nightJob  pubsub.Kind[time.Time] = "night"
+	reportJob pubsub.Kind[time.Time] = "report"
+)
+
+// prepare runs at each start of each process.
+func (s *service) prepare(ctx context.Context) error {
+	_, err := s.db.ExecContext(ctx, `
+		CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, customer TEXT, paid BOOLEAN);
+		CREATE TABLE IF NOT EXISTS bonus (customer TEXT PRIMARY KEY, points INTEGER);
+		CREATE TABLE IF NOT EXISTS reports (day TEXT, unpaid INTEGER)`)
+	if err != nil {
+		return err
+	}
+	return s.scheduleNight(ctx, s.db, time.Now())
+}
+
+// run does jobs. It returns when ctx is done and the jobs in work have ended.
+func (s *service) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { s.box.Run(ctx) })
+	defer running.Wait()
+	defer cancel()
+
+	consumer := pubsub.Consumer{
+		Queue: s.jobs,
+		Handler: pubsub.ByKind(
+			mailJob.Route(sendMail),
+			outbox.RouteOnce(s.box, bonusJob, giveBonus),
+			outbox.RouteOnce(s.box, nightJob, s.night),
+			outbox.RouteOnce(s.box, reportJob, report),
+			pubsub.Route{Handler: work}, // plain text, which has no kind
+		),
+		Backoff:         pubsub.Exponential(time.Second/2, 5*time.Minute),
+		DeadLetterQueue: s.failed, // Amazon SQS needs this, and queues in process do not mind.
+		MaxReceiveCount: maxReceiveCount,
+	}
+	return consumer.Run(ctx)
+}
+
+// schedule adds a job if tx commits. The key can be empty.
+func schedule[T any](ctx context.Context, box *outbox.Box, tx outbox.Tx, kind pubsub.Kind[T], v T, when time.Time, key string) error {
+	in, err := kind.Message(v)
+	if err != nil {
+		return err
+	}
+	return box.SendAt(ctx, tx, "jobs", in, when, key)
+}
+
+// order stores an order, its confirmation and its reminder: all three, or none.
+func (s *service) order(ctx context.Context, customer string) (id string, err error) {
+	if customer == "" {
+		return "", fmt.Errorf("%w: the parameter customer is missing", errBadRequest)
+	}
+	tx, err := s.db.BeginTx(ctx, nil)
+	if err != nil {
+		return "", err
+	}
+	defer tx.Rollback()
+	id = rand.Text()
+	if _, err := tx.ExecContext(ctx, `INSERT INTO orders VALUES ($1, $2, FALSE)`, id, customer); err != nil {
+		return "", err
+	}
+	if err := schedule(ctx, s.box, tx, mailJob, mail{customer, "thank you"}, time.Now(), ""); err != nil {
+		return "", err
+	}
+	if err := schedule(ctx, s.box, tx, mailJob, mail{customer, "please pay"}, time.Now().Add(72*time.Hour), "remind-"+id); err != nil {
+		return "", err
+	}
+	return id, tx.Commit()
+}
+
+// pay marks an order as paid, and reports whether that was in time to cancel the reminder.
+func (s *service) pay(ctx context.Context, id string) (inTime bool, err error) {
+	tx, err := s.db.BeginTx(ctx, nil)
+	if err != nil {
+		return false, err
+	}
+	defer tx.Rollback()
+	var customer string
+	err = tx.QueryRowContext(ctx, `UPDATE orders SET paid = TRUE WHERE id = $1 AND NOT paid RETURNING customer`, id).Scan(&customer)
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, fmt.Errorf("%w: there is no unpaid order %q", errBadRequest, id)
+	} else if err != nil {
+		return false, err
+	}
+	if inTime, err = s.box.Cancel(ctx, tx, "remind-"+id); err != nil {
+		return false, err
+	}
+	if err := schedule(ctx, s.box, tx, bonusJob, customer, time.Now(), ""); err != nil {
+		return false, err
+	}
+	return inTime, tx.Commit()
+}
+
+// sendMail has its effect outside the database, so it can happen twice after a crash.
+func sendMail(ctx context.Context, _ memsqs.Message, m mail) error {
+	log.Printf("mail to %q: %s", m.To, m.Text) // Replace this with a call to your mail server.
+	return nil
+}
+
+// giveBonus must not happen twice, so it runs in the transaction of RouteOnce.
+func giveBonus(ctx context.Context, tx *sql.Tx, _ memsqs.Message, customer string) error {
+	_, err := tx.ExecContext(ctx, `INSERT INTO bonus VALUES ($1, 1) ON CONFLICT (customer) DO UPDATE SET points = bonus.points + 1`, customer)
+	return err
+}
+
+// scheduleNight schedules the first midnight, in UTC, after the given time. The key has the date,
+// so each night has one job, however many processes call this.
+func (s *service) scheduleNight(ctx context.Context, tx outbox.Tx, after time.Time) error {
+	next := after.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
+	return schedule(ctx, s.box, tx, nightJob, next, next, "night-"+next.Format(time.DateOnly))
+}
+
+// night schedules its successor. The work is a job of its own, so its failure cannot end the series.
+func (s *service) night(ctx context.Context, tx *sql.Tx, _ memsqs.Message, due time.Time) error {
+	if err := schedule(ctx, s.box, tx, reportJob, due, time.Now(), ""); err != nil {
+		return err
+	}
+	if now := time.Now(); now.After(due) { // Skip the nights of a long outage.
+		due = now
+	}
+	return s.scheduleNight(ctx, tx, due)
+}
+
+func report(ctx context.Context, tx *sql.Tx, _ memsqs.Message, day time.Time) error {
+	_, err := tx.ExecContext(ctx, `INSERT INTO reports SELECT $1, count(*) FROM orders WHERE NOT paid`, day.Format(time.DateOnly))
+	return err
+}
+
+// work does a job. It can get a job twice, for example after a crash.
+func work(ctx context.Context, job memsqs.Message) error {
+	if job.Body == "mail to nobody" {
+		return pubsub.Permanent(errors.New("nobody has no address")) // Another try would not help.
+	}
+	time.Sleep(300 * time.Millisecond) // Replace this with your work, and stop it when ctx is done.
+	log.Printf("done: %s", job.Body)
+	return nil
+}
