@@ -12,11 +12,12 @@ type attempt struct {
 	cancel context.CancelCauseFunc
 	parent attemptContext // of ctx
 
-	began     time.Time     // when the handler began, or went on after collecting
-	timeoutAt time.Time     // zero without a HandlerTimeout
+	began     instant       // when the handler began, or went on after collecting
+	timeoutAt instant       // zero without a HandlerTimeout
 	timeLeft  time.Duration // of the HandlerTimeout, at began
-	lateEnd   time.Time     // replaces the end of the Grace if the handler began after it
+	lateEnd   instant       // replaces the end of the Grace if the handler began after it
 	flush     func()        // while collecting: ends the wait of the Batch
+	owner     *lease        // while blocked: whose handler still runs
 	followers []*lease      // blocked by this handler
 	overdue   bool          // timeoutAt has passed
 }
@@ -30,14 +31,14 @@ func (a *attempt) init(l *lease) {
 }
 
 // startClock starts the times of the handler.
-func (l *lease) startClock(now time.Time) {
+func (l *lease) startClock(now instant) {
 	l.began, l.overdue, l.flush = now, false, nil
 	if l.run.HandlerTimeout > 0 {
-		l.timeoutAt = now.Add(l.timeLeft)
-		l.parent.deadline.Store(new(l.timeoutAt))
+		l.timeoutAt = now.add(l.timeLeft)
+		l.parent.deadline.Store(new(time.Now().Add(l.timeLeft)))
 	}
-	if stop := &l.run.stop; stop.begun && !now.Before(stop.graceEnd) && l.lateEnd.IsZero() {
-		l.lateEnd = now.Add(lateGrace)
+	if stop := &l.run.stop; stop.begun && now >= stop.graceEnd && l.lateEnd == 0 {
+		l.lateEnd = now.add(lateGrace)
 	}
 	l.enter(handling)
 }
@@ -51,14 +52,14 @@ func (l *lease) collect(flush func()) {
 	case l.urgent:
 		flush()
 	case l.state == handling && l.ctx.Err() == nil:
-		l.timeLeft -= now.Sub(l.began)
+		l.timeLeft -= now.sub(l.began)
 		l.flush = flush
 		l.enter(collecting)
 	}
 }
 
 // resume ends what collect has begun.
-func (l *lease) resume(now time.Time) {
+func (l *lease) resume(now instant) {
 	if l.state == collecting {
 		l.startClock(now)
 	}

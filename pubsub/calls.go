@@ -16,8 +16,11 @@ type caller struct {
 	run  *run
 	size int // the most messages of a call
 
-	// prepare returns the call for some messages. It is called with the state locked.
-	prepare func(batch []*lease, now time.Time) call
+	// call makes a call for some messages and applies the answer. It unlocks the state in between.
+	// It returns an error if the caller should pause.
+	call func(batch []*lease, began instant) (trouble error)
+
+	task func() // next; a method value would allocate for each call
 
 	queue    []*lease
 	running  int // calls under way
@@ -25,32 +28,32 @@ type caller struct {
 	retry    retry
 }
 
-// A call talks to a queue while the state is not locked. Its result applies the answer to the
-// state, and returns an error if the caller should pause.
-type call func() (apply func(now time.Time) (trouble error))
+func (c *caller) init(r *run, size int, call func([]*lease, instant) error) {
+	*c = caller{run: r, size: size, call: call, task: c.next}
+}
 
-func (c *caller) advance(now time.Time) time.Time {
+func (c *caller) advance(now instant) instant {
 	for {
 		// A message does not wait until a call is full. But while one call is under way, only full
 		// calls are added.
 		switch n := len(c.queue) - c.starting*c.size; {
 		case n <= 0, c.running > 0 && (n < c.size || c.retry.failures > 0 || c.running >= c.run.maxCalls()):
-			return time.Time{}
-		case now.Before(c.retry.until):
+			return 0
+		case now < c.retry.until:
 			// New messages and a stop can shorten the pause.
 			c.retry.hurry(earliest(c.queue[len(c.queue)-1].deadline, c.run.stop.deadline()))
-			if now.Before(c.retry.until) {
+			if now < c.retry.until {
 				return c.retry.until
 			}
 		}
 		c.running++
 		c.starting++
-		c.run.pool.start(c.call)
+		c.run.pool.start(c.task)
 	}
 }
 
-// call makes one call. The state must not be locked.
-func (c *caller) call() {
+// next makes the next call. The state must not be locked.
+func (c *caller) next() {
 	r := c.run
 	began := r.lock()
 	c.starting--
@@ -62,32 +65,24 @@ func (c *caller) call() {
 		}
 	}
 	c.queue = slices.Delete(c.queue, 0, n)
-	if len(batch) == 0 {
-		c.running--
-		r.unlock()
-		return
+	if len(batch) > 0 {
+		if trouble := c.call(batch, began); trouble != nil {
+			now := r.now
+			r.callFailed(trouble, c.retry.fail(began, now, c.deadline(nil, now)), now)
+		} else {
+			c.retry = retry{}
+		}
 	}
-	call := c.prepare(batch, began)
-	r.unlock()
-
-	apply := call()
-
-	now := r.lock()
-	defer r.unlock()
 	c.running--
-	if trouble := apply(now); trouble != nil {
-		r.callFailed(trouble, c.retry.fail(began, now, c.deadline(nil, now)), now)
-	} else {
-		c.retry = retry{}
-	}
+	r.unlock()
 }
 
 // deadline returns when the first lease ends, of those in the queue and in batch.
-func (c *caller) deadline(batch []*lease, now time.Time) time.Time {
+func (c *caller) deadline(batch []*lease, now instant) instant {
 	end := c.run.stop.deadline()
 	for _, leases := range [...][]*lease{batch, c.queue} {
 		for _, l := range leases {
-			if l.state != over && l.deadline.After(now) {
+			if l.state != over && l.deadline > now {
 				end = earliest(end, l.deadline)
 			}
 		}
@@ -99,7 +94,7 @@ func (c *caller) deadline(batch []*lease, now time.Time) time.Time {
 func (r *run) callTime() time.Duration { return min(max(r.leases.length/3, minCallTime), maxCallTime) }
 
 // callFailed reports a failed call. If the queue refuses such calls, it ends the run.
-func (r *run) callFailed(err error, pause time.Duration, now time.Time) {
+func (r *run) callFailed(err error, pause time.Duration, now instant) {
 	if isClosed(r.Queue, err) || isRefusal(err) {
 		r.stop.abort(err, now)
 	} else {
@@ -114,8 +109,7 @@ var errTryAgain = errors.New("pubsub: try again")
 // callBatch calls the queue with some entries, and returns an error for each. If some of them are
 // errTryAgain, trouble is the reason. If the queue refuses the whole batch, callBatch makes a call
 // for each entry. The state must not be locked.
-func callBatch[E any](r *run, limit time.Duration, entries []E, f func(context.Context, []E) error) (errs []error, trouble error) {
-	errs = make([]error, len(entries))
+func callBatch[E any](r *run, limit time.Duration, entries []E, f func(context.Context, []E) error) (errs [maxBatchEntries]error, trouble error) {
 	send := func(from, to int) (refused bool) {
 		ctx, cancel := callContext(r.stop.calls, r.Queue, limit)
 		defer cancel()
@@ -143,8 +137,8 @@ func callBatch[E any](r *run, limit time.Duration, entries []E, f func(context.C
 // A retry says when the next call of one kind can be made.
 type retry struct {
 	failures int // in a row
-	failedAt time.Time
-	until    time.Time
+	failedAt instant
+	until    instant
 }
 
 const minPause = 100 * time.Millisecond
@@ -153,18 +147,18 @@ var queueBackoff = Exponential(2*minPause, 20*time.Second)
 
 // fail notes that a call has failed, and returns the pause. Concurrent calls that fail together
 // count as one. See hurry for the deadline.
-func (r *retry) fail(began, now, deadline time.Time) time.Duration {
-	if !began.Before(r.until) || !now.Before(r.until) {
+func (r *retry) fail(began, now, deadline instant) time.Duration {
+	if began >= r.until || now >= r.until {
 		r.failures++
-		r.failedAt, r.until = now, now.Add(queueBackoff(r.failures))
+		r.failedAt, r.until = now, now.add(queueBackoff(r.failures))
 	}
 	r.hurry(deadline)
-	return max(r.until.Sub(now), 1) // zero would tell the hook that Run ends
+	return max(r.until.sub(now), 1) // zero would tell the hook that Run ends
 }
 
 // hurry shortens the pause to a quarter of the time until a deadline, unless that has passed.
-func (r *retry) hurry(deadline time.Time) {
-	if r.failures > 0 && deadline.After(r.failedAt) {
-		r.until = earliest(r.until, r.failedAt.Add(max(deadline.Sub(r.failedAt)/4, minPause)))
+func (r *retry) hurry(deadline instant) {
+	if r.failures > 0 && deadline > r.failedAt {
+		r.until = earliest(r.until, r.failedAt.add(max(deadline.sub(r.failedAt)/4, minPause)))
 	}
 }

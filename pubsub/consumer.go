@@ -131,10 +131,11 @@ type Consumer struct {
 	// Deprecated: The Consumer chooses the wait time.
 	WaitTime time.Duration
 
+	epoch  time.Time   // of instants; set once, with mu held
 	warned atomic.Bool // of the retention of the dead-letter queue
 
 	mu       sync.Mutex // guards the fields below, and the state of all runs
-	now      time.Time  // when mu was last locked
+	now      instant    // when mu was last locked
 	runs     []*run
 	owners   map[string]*lease // whose handlers run, by lease.key
 	throttle throttle
@@ -212,7 +213,7 @@ func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, nil) }
 // numbers are approximate and can miss messages of the last minute. So Drain also waits for an
 // empty receive, and for the messages that it has given back.
 func (c *Consumer) Drain(ctx context.Context) error {
-	d := &drainer{returning: make(map[string]time.Time)}
+	d := &drainer{returning: make(map[string]instant)}
 	switch q := c.Queue.(type) {
 	case interface{ Stats() memsqs.Stats }:
 		d.exact = true
@@ -241,21 +242,21 @@ func (c *Consumer) Drain(ctx context.Context) error {
 func (c *Consumer) Pause(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pauseUntil(latest(c.throttle.pausedUntil, time.Now().Add(d)))
+	c.pauseUntil(max(c.throttle.pausedUntil, c.readClock().add(d)))
 }
 
 // Resume ends a pause. Otherwise it does nothing.
 func (c *Consumer) Resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pauseUntil(time.Time{})
+	c.pauseUntil(0)
 }
 
 // pauseUntil changes the pause of all runs. c.mu must be held.
-func (c *Consumer) pauseUntil(t time.Time) {
-	c.throttle.pausedUntil, c.now = t, time.Now()
+func (c *Consumer) pauseUntil(t instant) {
+	c.throttle.pausedUntil = t
 	for _, r := range c.runs {
-		r.wake(c.now)
+		r.wake(c.readClock())
 	}
 }
 

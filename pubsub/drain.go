@@ -26,31 +26,31 @@ type drainer struct {
 	period    int // changes with each message, so that answers to earlier calls can be ignored
 	counting  bool
 	retry     retry
-	zeroSince time.Time            // since when all counts of this period are zero; zero if not
-	empty     bool                 // a receive of this period has found nothing
-	returning map[string]time.Time // when messages that were given back become visible, by id
+	zeroSince instant            // since when all counts of this period are zero; zero if not
+	empty     bool               // a receive of this period has found nothing
+	returning map[string]instant // when messages that were given back become visible, by id
 	done      bool
 }
 
-func (d *drainer) advance(r *run, now time.Time) time.Time {
+func (d *drainer) advance(r *run, now instant) instant {
 	switch {
-	case d == nil || r.stop.begun || len(r.leases.heap) > 0 || r.handlers.busy > 0:
+	case d == nil || r.stop.begun || len(r.leases.list) > 0 || r.handlers.busy > 0:
 	case d.seemsEmpty() && (d.exact || d.empty && len(r.receiver.unanswered) == 0 && len(d.returning) == 0):
 		d.done = true
 		r.stop.begin(now)
 	case d.counting:
-	case now.Before(d.retry.until):
+	case now < d.retry.until:
 		return d.retry.until
 	default:
 		d.counting = true
 		period := d.period
 		r.pool.start(func() { d.ask(r, period, now) })
 	}
-	return time.Time{}
+	return 0
 }
 
 // ask counts the messages. The state must not be locked.
-func (d *drainer) ask(r *run, period int, began time.Time) {
+func (d *drainer) ask(r *run, period int, began instant) {
 	ctx, cancel := callContext(r.stop.calls, r.Queue, maxCallTime)
 	defer cancel()
 	n, err := d.count(ctx)
@@ -59,25 +59,25 @@ func (d *drainer) ask(r *run, period int, began time.Time) {
 	d.counting = false
 	switch {
 	case err != nil:
-		r.callFailed(err, d.retry.fail(began, now, time.Time{}), now)
+		r.callFailed(err, d.retry.fail(began, now, 0), now)
 		return
 	case !d.exact:
-		d.retry = retry{until: began.Add(countPoll)}
+		d.retry = retry{until: began.add(countPoll)}
 	case period == d.period:
-		d.retry = retry{until: began.Add(drainPoll)}
+		d.retry = retry{until: began.add(drainPoll)}
 	}
 	switch {
 	case n > 0 || period != d.period:
-		d.zeroSince = time.Time{}
-	case d.zeroSince.IsZero():
+		d.zeroSince = 0
+	case d.zeroSince == 0:
 		d.zeroSince = now
-	case now.Sub(d.zeroSince) > countLag: // somebody else has removed them
+	case now.sub(d.zeroSince) > countLag: // somebody else has removed them
 		clear(d.returning)
 	}
 }
 
 // seemsEmpty reports whether the latest count was zero.
-func (d *drainer) seemsEmpty() bool { return d != nil && !d.zeroSince.IsZero() }
+func (d *drainer) seemsEmpty() bool { return d != nil && d.zeroSince != 0 }
 
 // currentPeriod returns the argument for foundNothing.
 func (d *drainer) currentPeriod() int {
@@ -88,27 +88,27 @@ func (d *drainer) currentPeriod() int {
 }
 
 // foundNothing notes an empty receive that began in the given period.
-func (d *drainer) foundNothing(period int, began time.Time) {
+func (d *drainer) foundNothing(period int, began instant) {
 	if d != nil && period == d.period {
 		d.empty = true
-		maps.DeleteFunc(d.returning, func(_ string, visible time.Time) bool { return !visible.After(began) })
+		maps.DeleteFunc(d.returning, func(_ string, visible instant) bool { return visible <= began })
 	}
 }
 
 // track notes that the run has got a message or given it up. The message is back at the given
 // time, or never if the time is zero.
-func (d *drainer) track(l *lease, back time.Time) {
+func (d *drainer) track(l *lease, back instant) {
 	if d == nil {
 		return
 	}
 	d.period++
-	d.zeroSince, d.empty = time.Time{}, false
+	d.zeroSince, d.empty = 0, false
 	switch {
 	case d.exact:
 		d.retry = retry{}
-	case back.IsZero():
+	case back == 0:
 		delete(d.returning, l.ID)
 	default:
-		d.returning[l.ID] = back.Add(time.Second) // SQS rounds up
+		d.returning[l.ID] = back.add(time.Second) // SQS rounds up
 	}
 }

@@ -54,15 +54,15 @@ type failure struct {
 	after  time.Duration // how long a release hides the message
 	target Sender        // the dead-letter queue, or nil to release the message
 	final  bool          // after a release, the message would leave without another attempt
-	at     time.Time
+	at     instant
 }
 
 // An outlook says which attempts a message has left.
 type outlook struct {
-	attempts int       // how many it can have; 0 if there is no known limit
-	last     bool      // this attempt is the last one
-	expires  time.Time // the end of its retention; zero if that is not known
-	target   Sender    // the dead-letter queue, or nil
+	attempts int     // how many it can have; 0 if there is no known limit
+	last     bool    // this attempt is the last one
+	expires  instant // the end of its retention; zero if that is not known
+	target   Sender  // the dead-letter queue, or nil
 }
 
 // A policy decides whether a failed message gets another attempt or becomes a dead letter.
@@ -97,7 +97,7 @@ func (p *policy) inspect(l *lease) {
 // fail ends the attempt of l.
 func (p *policy) fail(l *lease, f *failure) {
 	l.enter(failed)
-	left := l.limit.Sub(p.run.now)
+	left := l.limit.sub(p.run.now)
 	var o *outlook
 	p.start(func() {
 		o = p.outlook(l)
@@ -134,11 +134,11 @@ func (p *policy) decide(l *lease, f *failure, o *outlook, longest time.Duration)
 	default:
 		f.after = defaultBackoff(l.ReceiveCount)
 	}
-	f.at, f.after = time.Now(), max(0, min(f.after, longest))
+	f.at, f.after = r.clock(), max(0, min(f.after, longest))
 
 	permanent := v != nil && v.permanent && !f.stopped
 	// The next receive takes a moment, and SQS rounds the backoff up.
-	expires := !o.expires.IsZero() && o.expires.Sub(f.at) <= f.after+time.Second
+	expires := o.expires != 0 && o.expires.sub(f.at) <= f.after+time.Second
 	if expires && !permanent && !o.last {
 		f.err = fmt.Errorf("%w: %w", errRetention, f.err)
 	}
@@ -148,7 +148,7 @@ func (p *policy) decide(l *lease, f *failure, o *outlook, longest time.Duration)
 		f.target = o.target
 	case expires:
 		r.log(slog.LevelError, "the message will expire before its next attempt; set a dead-letter queue, a longer retention or a shorter backoff",
-			l, "error", f.err, "backoff", f.after, "expires", o.expires)
+			l, "error", f.err, "backoff", f.after, "expires_in", o.expires.sub(f.at))
 	case permanent:
 		r.log(slog.LevelWarn, "there is no dead-letter queue for a Permanent error", l)
 	}
@@ -166,7 +166,7 @@ func (p *policy) outlook(l *lease) *outlook {
 	}
 	if q, ok := r.Queue.(memsqs.AnyQueue); ok {
 		if n, left, err := memsqs.Progress(q, l.ReceiptHandle); err == nil {
-			receives, o.expires = n, time.Now().Add(left)
+			receives, o.expires = n, r.clock().add(left)
 		}
 		// The queue applies its own policy in any case, but gives no reason.
 		if cfg := q.Config(); cfg.DeadLetterQueue != nil && (o.attempts == 0 || cfg.MaxReceiveCount < o.attempts) {
@@ -176,8 +176,8 @@ func (p *policy) outlook(l *lease) *outlook {
 		}
 	} else if restarted := l.DeadLetterSource != "" && l.SequenceNumber != ""; !restarted && !l.SentAt.IsZero() { // rule 15.6
 		// A message that seems to have come after its retention shows that the clocks differ.
-		if d := p.source.get(r, r.Queue); d > 0 && l.received.Sub(l.SentAt) < d+time.Minute {
-			o.expires = l.SentAt.Add(d)
+		if d := p.source.get(r, r.Queue); d > 0 && time.Since(l.SentAt)-r.clock().sub(l.received) < d+time.Minute {
+			o.expires = r.clock().add(d - time.Since(l.SentAt))
 		}
 	}
 	o.last = o.attempts > 0 && receives >= o.attempts

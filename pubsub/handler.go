@@ -18,11 +18,11 @@ type handlers struct {
 	most       int // never changes
 	busy       int
 	waiting    []*lease
-	lastReturn time.Time
+	lastReturn instant
 
 	typical time.Duration // how long handlers take
 	warnAge time.Duration // warn of a handler that has run for so long
-	watchAt time.Time     // when to look for one
+	watchAt instant       // when to look for one
 }
 
 // key returns what only one handler of a Consumer can have at a time.
@@ -33,7 +33,21 @@ func (l *lease) key() string {
 	return l.ID
 }
 
-func (h *handlers) advance(now time.Time) (next time.Time) {
+func (h *handlers) advance(now instant) (next instant) {
+	if len(h.waiting) > 0 {
+		next = h.startWaiting(now)
+	}
+	if h.busy == 0 {
+		return next
+	}
+	if now >= h.watchAt {
+		h.watch(now)
+	}
+	return earliest(next, h.watchAt)
+}
+
+// startWaiting starts the handlers that can start, and returns when the throttle allows more.
+func (h *handlers) startWaiting(now instant) (next instant) {
 	r := h.run
 	h.waiting = slices.DeleteFunc(h.waiting, func(l *lease) bool {
 		if l.state != waiting {
@@ -51,26 +65,20 @@ func (h *handlers) advance(now time.Time) (next time.Time) {
 		h.start(l, now)
 		return true
 	})
-	if h.busy == 0 {
-		return next
-	}
-	if !now.Before(h.watchAt) {
-		h.watch(now)
-	}
-	return earliest(next, h.watchAt)
+	return next
 }
 
 // follow makes l wait until the handler of owner has returned.
 func (l *lease) follow(owner *lease) {
 	owner.followers = append(slices.DeleteFunc(owner.followers, func(f *lease) bool { return f.state != blocked }), l)
-	l.timeoutAt, l.overdue = time.Time{}, false
+	l.owner, l.timeoutAt, l.overdue = owner, 0, false
 	if l.ID == owner.ID && owner.state != collecting {
 		l.timeoutAt = owner.timeoutAt // after that, other receivers get their chance
 	}
 	l.enter(blocked)
 }
 
-func (h *handlers) start(l *lease, now time.Time) {
+func (h *handlers) start(l *lease, now instant) {
 	r := h.run
 	h.busy++
 	if r.owners == nil {
@@ -105,11 +113,11 @@ func (h *handlers) handle(l *lease) {
 				r.log(slog.LevelWarn, "handler failed", l, "error", err)
 			}
 			if r.Hooks.Failed != nil {
-				r.Hooks.Failed(*l.Message, err, time.Since(began))
+				r.Hooks.Failed(*l.Message, err, r.clock().sub(began))
 			}
 		}
 		if r.Hooks.Handled != nil {
-			r.Hooks.Handled(*l.Message, err, time.Since(began))
+			r.Hooks.Handled(*l.Message, err, r.clock().sub(began))
 		}
 		l.cancel(nil)
 		now := r.lock()
@@ -123,14 +131,15 @@ func (h *handlers) handle(l *lease) {
 }
 
 // returned notes that a handler has returned. f is nil if it has succeeded.
-func (h *handlers) returned(l *lease, f *failure, now time.Time) {
+func (h *handlers) returned(l *lease, f *failure, now instant) {
 	r := h.run
 	h.busy--
 	h.lastReturn = now
-	h.typical += (now.Sub(l.began) - h.typical) / 16
+	h.typical += (now.sub(l.began) - h.typical) / 16
 	delete(r.owners, l.key())
 	for _, next := range l.followers {
 		if next.state == blocked {
+			next.owner = nil
 			next.enter(waiting)
 			next.run.handlers.waiting = append(next.run.handlers.waiting, next)
 		}
@@ -145,14 +154,14 @@ func (h *handlers) returned(l *lease, f *failure, now time.Time) {
 }
 
 // watch warns of a handler that runs far longer than others, less and less often.
-func (h *handlers) watch(now time.Time) {
+func (h *handlers) watch(now instant) {
 	r := h.run
-	h.watchAt = now.Add(time.Minute)
+	h.watchAt = now.add(time.Minute)
 	var oldest *lease
 	var age time.Duration
 	for _, l := range r.owners {
-		if l.run == r && l.state != collecting && now.Sub(l.began) > age {
-			oldest, age = l, now.Sub(l.began)
+		if l.run == r && l.state != collecting && now.sub(l.began) > age {
+			oldest, age = l, now.sub(l.began)
 		}
 	}
 	switch busy := h.busy; {

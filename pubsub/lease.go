@@ -2,7 +2,6 @@ package pubsub
 
 import (
 	"cmp"
-	"container/heap"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,15 +19,15 @@ type lease struct {
 	run *run
 	attempt
 
-	received time.Time
-	deadline time.Time
-	limit    time.Time     // the latest possible deadline
+	received instant
+	deadline instant
+	limit    instant       // the latest possible deadline
 	length   time.Duration // the visibility timeout of the receive or the latest renewal
 	outlook  *outlook      // nil until it is needed
 	failure  *failure      // nil until the attempt has failed
 
-	due   time.Time // of the next event
-	index int       // in leases.heap
+	due   instant // of the next event
+	index int     // in leases.list
 	event event
 
 	state      state
@@ -66,22 +65,22 @@ const (
 )
 
 // newLease returns the lease of a message that has just arrived. The state need not be locked.
-func (r *run) newLease(m *memsqs.Message, c *receiveCall, now time.Time) *lease {
+func (r *run) newLease(m *memsqs.Message, c *receiveCall, now instant, wall time.Time) *lease {
 	l := &lease{Message: m, run: r, received: now, length: c.timeout}
 	l.attempt.init(l)
 	// The lease began during the receive. InvisibleUntil says when, unless the queue has another clock.
-	hidden := min(max(m.InvisibleUntil.Sub(now), c.timeout-now.Sub(c.began)), c.timeout)
-	l.deadline = now.Add(hidden)
-	l.limit = l.deadline.Add(r.leases.longest - c.timeout - min(c.began.Sub(c.first), attemptMemory))
+	hidden := min(max(m.InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
+	l.deadline = now.add(hidden)
+	l.limit = l.deadline.add(r.leases.longest - c.timeout - min(c.began.sub(c.first), attemptMemory))
 	return l
 }
 
 // begin adds a new lease to its run.
 func (l *lease) begin() {
 	r := l.run
-	l.due, l.event = l.next()
-	heap.Push(&r.leases.heap, l)
-	r.drain.track(l, time.Time{})
+	r.leases.add(l)
+	l.schedule()
+	r.drain.track(l, 0)
 	r.handlers.waiting = append(r.handlers.waiting, l)
 	if r.stop.err != nil {
 		l.lose(r.stop.err)
@@ -89,9 +88,9 @@ func (l *lease) begin() {
 }
 
 // next returns the next event and its time, which is zero if there is none.
-func (l *lease) next() (due time.Time, next event) {
-	at := func(t time.Time, e event) {
-		if !t.IsZero() && (due.IsZero() || t.Before(due)) {
+func (l *lease) next() (due instant, next event) {
+	at := func(t instant, e event) {
+		if t != 0 && (due == 0 || t < due) {
 			due, next = t, e
 		}
 	}
@@ -105,9 +104,9 @@ func (l *lease) next() (due time.Time, next event) {
 		case l.outlook != nil:
 			// Leave the handler its time before the lease or the message ends.
 			end := earliest(l.limit, l.outlook.expires)
-			at(end.Add(-min(end.Sub(l.received)/2, max(l.run.HandlerTimeout, 10*time.Minute))), hurry)
+			at(end.add(-min(end.sub(l.received)/2, max(l.run.HandlerTimeout, 10*time.Minute))), hurry)
 		case !l.inspecting:
-			at(l.received.Add(time.Second), inspect)
+			at(l.received.add(time.Second), inspect)
 		}
 	case blocked, handling:
 		end := l.deadline
@@ -116,13 +115,13 @@ func (l *lease) next() (due time.Time, next event) {
 			at(l.timeoutAt, timeOut)
 		}
 		if stop.begun && l.state == handling && l.ctx.Err() == nil {
-			at(latest(stop.graceEnd, l.lateEnd), interrupt)
+			at(max(stop.graceEnd, l.lateEnd), interrupt)
 		}
 		switch margin := min(l.length/3, minCallTime); {
 		case l.outlook != nil && l.outlook.last:
-			at(end.Add(-margin), giveUp)
+			at(end.add(-margin), giveUp)
 		case !l.inspecting:
-			at(end.Add(-margin-lookupTime), inspect)
+			at(end.add(-margin-lookupTime), inspect)
 		}
 	}
 	at(l.renewAt(), renew)
@@ -133,16 +132,16 @@ func (l *lease) next() (due time.Time, next event) {
 }
 
 // renewAt returns when to renew the lease: after a third of it. Zero means not at all.
-func (l *lease) renewAt() time.Time {
+func (l *lease) renewAt() instant {
 	if l.changing || l.abandoned() {
-		return time.Time{}
+		return 0
 	}
-	return l.deadline.Add(-l.length * 2 / 3)
+	return l.deadline.add(-l.length * 2 / 3)
 }
 
 // abandoned reports whether the run lets the lease end.
 func (l *lease) abandoned() bool {
-	return l.overdue && (l.state == handling || l.state == blocked) || !l.deadline.Before(l.limit)
+	return l.overdue && (l.state == handling || l.state == blocked) || l.deadline >= l.limit
 }
 
 var (
@@ -151,7 +150,7 @@ var (
 )
 
 // fire makes the next event happen.
-func (l *lease) fire(now time.Time) {
+func (l *lease) fire(now instant) {
 	r := l.run
 	switch l.event {
 	case timeOut:
@@ -173,8 +172,8 @@ func (l *lease) fire(now time.Time) {
 		l.cancel(err)
 		r.policy.fail(l, &failure{err: errNoReturn})
 	case renew:
-		for _, other := range r.leases.all() { // leases that are due soon share the call
-			if at := other.renewAt(); !at.IsZero() && at.Sub(now) <= other.length/6 {
+		for _, other := range r.leases.list { // leases that are due soon share the call
+			if at := other.renewAt(); at != 0 && at.sub(now) <= other.length/6 {
 				other.changeLater()
 			}
 		}
@@ -191,27 +190,24 @@ func (l *lease) enter(s state) {
 
 // schedule finds the next event.
 func (l *lease) schedule() {
-	if l.state == over {
-		return
-	}
-	before := l.due
-	if l.due, l.event = l.next(); !l.due.Equal(before) {
-		heap.Fix(&l.run.leases.heap, l.index)
+	if l.state != over {
+		l.due, l.event = l.next()
+		l.run.leases.due = earliest(l.run.leases.due, l.due)
 	}
 }
 
 // end removes the lease from its run. The message is back in the queue at the given time, or never
 // if the time is zero.
-func (l *lease) end(back time.Time) {
+func (l *lease) end(back instant) {
 	l.state = over
-	heap.Remove(&l.run.leases.heap, l.index)
+	l.run.leases.remove(l)
 	l.run.drain.track(l, back)
 }
 
 // lose gives up a message that another receiver may have.
 func (l *lease) lose(why error) {
 	r := l.run
-	ranOut := !r.now.Before(l.deadline)
+	ranOut := r.now >= l.deadline
 	if ranOut && !l.abandoned() && l.state != releasing && l.length < 10*time.Second {
 		// The timeout may be too short for a queue that answers so slowly.
 		r.leases.length = max(r.leases.length, min(2*l.length, r.leases.longest))
@@ -233,7 +229,8 @@ func (l *lease) lose(why error) {
 
 // leases has the leases of a run that are not over.
 type leases struct {
-	heap    leaseHeap
+	list    []*lease
+	due     instant       // no event is earlier
 	length  time.Duration // the visibility timeout for receives and renewals
 	longest time.Duration // how long a message can be hidden after its receive; never changes
 }
@@ -243,42 +240,36 @@ func (s *leases) init(c *Consumer) {
 	s.length = cmp.Or(c.VisibilityTimeout, min(30*time.Second, s.longest))
 }
 
-// all returns a copy, because changes to a lease reorder the heap.
-func (s *leases) all() []*lease { return slices.Clone(s.heap) }
+func (s *leases) add(l *lease) {
+	l.index, s.list = len(s.list), append(s.list, l)
+}
 
-func (s *leases) advance(now time.Time) time.Time {
-	for len(s.heap) > 0 {
-		l := s.heap[0]
-		if l.due.IsZero() || now.Before(l.due) {
-			return l.due
-		}
-		l.fire(now)
+func (s *leases) remove(l *lease) {
+	n := len(s.list) - 1
+	last := s.list[n]
+	s.list[l.index], last.index = last, l.index
+	s.list[n], s.list = nil, s.list[:n]
+}
+
+// loseAll gives up all messages.
+func (s *leases) loseAll(why error) {
+	for len(s.list) > 0 {
+		s.list[0].lose(why)
 	}
-	return time.Time{}
 }
 
-// A leaseHeap orders leases by their next event. It implements [heap.Interface].
-type leaseHeap []*lease
-
-func (h leaseHeap) Len() int { return len(h) }
-
-func (h leaseHeap) Less(i, j int) bool {
-	return !h[i].due.IsZero() && (h[j].due.IsZero() || h[i].due.Before(h[j].due))
-}
-
-func (h leaseHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-func (h *leaseHeap) Push(x any) {
-	l := x.(*lease)
-	l.index, *h = len(*h), append(*h, l)
-}
-
-func (h *leaseHeap) Pop() any {
-	last := len(*h) - 1
-	l := (*h)[last]
-	*h = slices.Delete(*h, last, last+1)
-	return l
+// advance fires the events that are due. Most leases end before their first event, so a look at
+// all of them now and then costs less than a heap.
+func (s *leases) advance(now instant) instant {
+	for s.due != 0 && s.due <= now {
+		s.due = 0
+		for _, l := range slices.Backward(s.list) { // fire can remove l
+			if l.due != 0 && l.due <= now {
+				l.fire(now)
+			} else {
+				s.due = earliest(s.due, l.due)
+			}
+		}
+	}
+	return s.due
 }

@@ -25,6 +25,9 @@ func newPool() *pool {
 func (p *pool) start(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if cap(p.ready) == 0 {
+		p.ready = make([]func(), 0, 64) // append would allocate for each function
+	}
 	p.ready = append(p.ready, f)
 	p.wake()
 }

@@ -25,7 +25,7 @@ type receiver struct {
 	size       int            // the most messages of a receive; see collect
 	unanswered []*receiveCall // failed calls to a FIFO queue, to be repeated
 	asked      int            // messages that running and unanswered calls ask for
-	lastBegan  time.Time
+	lastBegan  instant
 	retry      retry
 	refused    bool // the queue has refused the latest new attempt id
 }
@@ -35,14 +35,16 @@ type receiveCall struct {
 	most      int           // how many messages it asks for
 	timeout   time.Duration // the visibility timeout
 	attemptID string
-	first     time.Time     // when it first began
+	first     instant       // when it first began
 	patience  time.Duration // how long an answer can take after the wait time
 
 	ctx      context.Context
-	began    time.Time
+	began    instant
 	wait     time.Duration
+	callWait time.Duration // of the current call in collect
 	repeated bool
-	period   int // of the drainer
+	waited   bool // for a message that was sent after its start
+	period   int  // of the drainer
 }
 
 const (
@@ -62,21 +64,21 @@ func (v *receiver) init(r *run) {
 	v.ctx, v.cancel = context.WithCancel(r.stop.calls)
 }
 
-func (v *receiver) advance(now time.Time) (next time.Time) {
+func (v *receiver) advance(now instant) (next instant) {
 	r := v.run
 	switch {
 	case r.stop.begun:
-		next = r.stop.began.Add(answerTime)
+		next = r.stop.began.add(answerTime)
 		if len(v.unanswered) == 0 {
-			next = earliest(next, v.lastBegan.Add(answerTime))
+			next = earliest(next, v.lastBegan.add(answerTime))
 		}
-		if isInProcess(r.Queue) && len(v.unanswered) == 0 || r.stop.err != nil || !now.Before(next) {
+		if isInProcess(r.Queue) && len(v.unanswered) == 0 || r.stop.err != nil || now >= next {
 			v.cancel()
 			for _, c := range v.unanswered {
 				v.asked -= c.most
 			}
 			v.unanswered = nil
-			return time.Time{}
+			return 0
 		}
 	case r.throttle.paused(now) && isInProcess(r.Queue):
 		// SQS would go on with a cancelled poll. There, the poll's messages wait for their handlers.
@@ -96,14 +98,14 @@ func (v *receiver) advance(now time.Time) (next time.Time) {
 
 // next returns the receive to make now, and counts it as running. If there is none, it returns
 // when to ask again.
-func (v *receiver) next(now time.Time) (*receiveCall, time.Time) {
+func (v *receiver) next(now instant) (*receiveCall, instant) {
 	r := v.run
 	var c *receiveCall
 	switch {
-	case now.Before(v.retry.until):
+	case now < v.retry.until:
 		return nil, v.retry.until
 	case r.stop.begun && (len(v.unanswered) == 0 || v.ctx.Err() != nil):
-		return nil, time.Time{}
+		return nil, 0
 	case len(v.unanswered) > 0:
 		c, v.unanswered = v.unanswered[0], v.unanswered[1:]
 		c.repeated, c.wait = true, 0
@@ -128,11 +130,11 @@ func (v *receiver) next(now time.Time) (*receiveCall, time.Time) {
 	}
 	v.running++
 	v.lastBegan = now
-	return c, time.Time{}
+	return c, 0
 }
 
 // room returns how many messages a new receive can ask for, and when time alone changes that.
-func (v *receiver) room(now time.Time) (n int, more time.Time) {
+func (v *receiver) room(now instant) (n int, more instant) {
 	r, h := v.run, &v.run.handlers
 	n = min(v.size, h.most-h.busy-len(h.waiting)-v.asked)
 	switch {
@@ -140,7 +142,7 @@ func (v *receiver) room(now time.Time) (n int, more time.Time) {
 		v.running > 0 && (n < v.size || v.running >= v.most),
 		len(r.deletes.queue) > h.most, // do not receive what cannot be deleted
 		r.policy.running+len(r.deadLetters.queue) > maxUnsettled:
-		return 0, time.Time{}
+		return 0, 0
 	}
 	allowed, more := r.throttle.allowance(r.Rate, now)
 	if r.Rate.Messages > 0 {
@@ -171,7 +173,7 @@ func (v *receiver) waitTime() time.Duration {
 // The state must not be locked.
 func (v *receiver) receive(c *receiveCall) *receiveCall {
 	r := v.run
-	got, err := v.collect(c)
+	got, err := v.collect(c, make([]*lease, 0, maxBatchEntries))
 
 	now := r.lock()
 	defer r.unlock()
@@ -189,7 +191,7 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 		v.failed(c, err, now)
 	default:
 		v.most = max(v.most/2, 1)
-		v.retry, v.refused = retry{until: c.began.Add(min(c.wait, time.Second))}, false // it may not have waited
+		v.retry, v.refused = retry{until: c.began.add(min(c.wait, time.Second))}, false // it may not have waited
 		if !c.repeated {                                                                // a repetition has the first answer (rule 14.6)
 			r.drain.foundNothing(c.period, c.began)
 		}
@@ -204,13 +206,13 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 
 // adapt chooses the size and the number of receives, after one has returned the message l.
 func (v *receiver) adapt(c *receiveCall, l *lease) {
-	slow := l.received.Sub(c.began) > quick
+	slow := l.received.sub(c.began) > quick
 	v.size = cmp.Or(v.run.MaxMessages, maxBatchEntries)
 	if (v.fifo || l.SequenceNumber != "") && (slow || !v.direct) {
 		v.size = 1 // so that several receives can be under way
 	}
 	switch { // more receives at the same time help if this one took long, but did not wait
-	case l.SentAt.After(c.began):
+	case c.waited:
 		v.most = max(v.most-1, 1)
 	case slow:
 		v.most = min(v.most+1, v.run.maxCalls())
@@ -219,21 +221,21 @@ func (v *receiver) adapt(c *receiveCall, l *lease) {
 
 // failed notes that a receive has failed. It may have taken a message, which only a repetition
 // with the same attempt id can get before the visibility timeout ends.
-func (v *receiver) failed(c *receiveCall, err error, now time.Time) {
-	var deadline time.Time
+func (v *receiver) failed(c *receiveCall, err error, now instant) {
+	var deadline instant
 	switch {
 	case c.attemptID == "":
 	case !isRefusal(err):
-		if c.repeated && now.Sub(c.began) >= c.patience { // the queue may be that slow
+		if c.repeated && now.sub(c.began) >= c.patience { // the queue may be that slow
 			c.patience = min(2*c.patience, maxCallTime)
 		}
 		v.unanswered = append(v.unanswered, c)
 		v.asked += c.most
-		if deadline = c.first.Add(c.timeout); !now.Before(deadline) {
-			deadline = deadline.Add(maxWaitTime) // the message may have come at the end of the poll
+		if deadline = c.first.add(c.timeout); now >= deadline {
+			deadline = deadline.add(maxWaitTime) // the message may have come at the end of the poll
 		}
 	case !errors.Is(err, memsqs.ErrInvalidParameterValue):
-	case c.repeated || now.Sub(c.began) >= c.timeout: // too late (rule 14.4)
+	case c.repeated || now.sub(c.began) >= c.timeout: // too late (rule 14.4)
 		return
 	case !v.refused: // the AWS SDK may have repeated it (rule 14.3)
 		v.refused = true
@@ -242,35 +244,37 @@ func (v *receiver) failed(c *receiveCall, err error, now time.Time) {
 	v.run.callFailed(err, v.retry.fail(c.began, now, deadline), now)
 }
 
-// collect returns the messages of a receive. The state must not be locked.
+// collect appends the messages of a receive to all. The state must not be locked.
 //
 // One call to a FIFO queue would take several messages from a group. If the first failed, the
 // others would have to go back, and could become dead letters unhandled. So collect makes a call
 // for each message, as long as the calls are quick.
-func (v *receiver) collect(c *receiveCall) ([]*lease, error) {
+func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 	r := v.run
 	ctx, cancel := callContext(c.ctx, r.Queue, c.wait+c.patience)
 	defer cancel()
-	in := memsqs.ReceiveInput{MaxMessages: c.most, VisibilityTimeout: new(c.timeout), WaitTime: new(c.wait), AttemptID: c.attemptID}
+	c.callWait = c.wait
+	in := memsqs.ReceiveInput{MaxMessages: c.most, VisibilityTimeout: &c.timeout, WaitTime: &c.callWait, AttemptID: c.attemptID}
 	if v.fifo {
 		in.MaxMessages = 1
 	}
-	all := make([]*lease, 0, c.most)
 	for began := c.began; ; {
 		msgs, err := r.Queue.Receive(ctx, in)
 		if len(msgs) == 0 {
 			return all, err
 		}
-		now := time.Now()
+		wall := time.Now()
+		now := origin.add(wall.Sub(r.epoch))
+		c.waited = c.waited || wall.Sub(msgs[0].SentAt) < now.sub(c.began)
 		if r.Hooks.Received != nil && r.stop.calls.Err() == nil {
-			r.Hooks.Received(msgs, now.Sub(began))
+			r.Hooks.Received(msgs, now.sub(began))
 		}
 		for i := range msgs {
-			all = append(all, r.newLease(&msgs[i], c, now))
+			all = append(all, r.newLease(&msgs[i], c, now, wall))
 		}
-		if len(msgs) < in.MaxMessages || len(all) >= c.most || now.Sub(c.began) > quick {
+		if len(msgs) < in.MaxMessages || len(all) >= c.most || now.sub(c.began) > quick {
 			return all, nil
 		}
-		began, *in.WaitTime = now, 0
+		began, c.callWait = now, 0
 	}
 }

@@ -40,8 +40,8 @@ type run struct {
 	drain                         *drainer // nil unless Drain
 
 	timer   *time.Timer
-	wakeAt  time.Time // when timer fires; zero if it is not set
-	reports []func()  // calls of hooks and the logger, for unlock
+	wakeAt  instant  // when timer fires; zero if it is not set
+	reports []func() // calls of hooks and the logger, for unlock
 }
 
 func (c *Consumer) run(ctx context.Context, drain *drainer) error {
@@ -55,22 +55,19 @@ func (c *Consumer) run(ctx context.Context, drain *drainer) error {
 	r.leases.init(c)
 	r.handlers = handlers{run: r, most: cmp.Or(c.Concurrency, 10), warnAge: time.Minute}
 	r.policy.run = r
-	r.deletes = caller{run: r, size: maxBatchEntries, prepare: r.delete}
-	r.changes = caller{run: r, size: maxBatchEntries, prepare: r.change}
-	r.deadLetters = caller{run: r, size: 1, prepare: r.deadLetter}
+	r.deletes.init(r, maxBatchEntries, r.delete)
+	r.changes.init(r, maxBatchEntries, r.change)
+	r.deadLetters.init(r, 1, r.deadLetter)
 
-	now := r.lock()
-	if len(c.runs) == 0 {
-		c.now = time.Now() // an earlier run may have had the clock of another bubble
-		now = c.now
-	}
+	c.mu.Lock()
+	now := c.readClock()
 	c.runs = append(c.runs, r)
 	for done := ctx.Done(); !r.stop.finished; now = r.lock() {
 		if ctx.Err() != nil {
 			done = nil
 			r.stop.begin(now)
 		}
-		r.wakeAt = time.Time{}
+		r.wakeAt = 0
 		r.wake(now)
 		r.wakeOthers(now)
 		c.mu.Unlock()
@@ -93,7 +90,7 @@ func (c *Consumer) run(ctx context.Context, drain *drainer) error {
 
 // advance lets each part do what has become possible or due. Each part returns when it next has
 // something to do, and advance sets the timer.
-func (r *run) advance(now time.Time) {
+func (r *run) advance(now instant) {
 	if r.stop.finished {
 		return
 	}
@@ -106,32 +103,17 @@ func (r *run) advance(now time.Time) {
 	next = earliest(next, r.changes.advance(now))
 	next = earliest(next, r.deadLetters.advance(now))
 	next = earliest(next, r.stop.advance(now))
-	if !next.IsZero() && (r.wakeAt.IsZero() || next.Before(r.wakeAt)) {
+	if next != 0 && (r.wakeAt == 0 || next < r.wakeAt) {
 		r.wakeAt = next
-		r.timer.Reset(next.Sub(now))
+		r.timer.Reset(next.sub(now))
 	}
-}
-
-// earliest returns the earlier time. The zero time means never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func latest(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // lock locks the state and returns the time.
-func (r *run) lock() time.Time {
-	now := time.Now()
+func (r *run) lock() instant {
+	now := r.clock()
 	r.mu.Lock()
-	r.now = latest(r.now, now)
+	r.now = max(r.now, now)
 	return r.now
 }
 
@@ -148,7 +130,7 @@ func (r *run) unlock() {
 }
 
 // wake advances the run for a goroutine that must not wait for its hooks.
-func (r *run) wake(now time.Time) {
+func (r *run) wake(now instant) {
 	r.advance(now)
 	for _, report := range r.reports {
 		r.pool.start(report)
@@ -157,7 +139,7 @@ func (r *run) wake(now time.Time) {
 }
 
 // wakeOthers advances the runs of the same Consumer that may have waited for this one.
-func (r *run) wakeOthers(now time.Time) {
+func (r *run) wakeOthers(now instant) {
 	for _, other := range r.runs {
 		if other != r && (r.Rate.Messages > 0 || len(other.handlers.waiting) > 0) {
 			other.wake(now)

@@ -38,23 +38,21 @@ func (l *lease) setSettling(settling bool) {
 	}
 }
 
-// delete returns the call that deletes messages.
-func (r *run) delete(batch []*lease, _ time.Time) call {
+// delete is the call that deletes messages.
+func (r *run) delete(batch []*lease, _ instant) error {
 	handles := make([]string, len(batch))
 	for i, l := range batch {
 		handles[i] = l.ReceiptHandle
 		l.setSettling(true)
 	}
 	limit := r.callTime()
-	return func() func(time.Time) error {
-		errs, trouble := callBatch(r, limit, handles, r.Queue.DeleteBatch)
-		return func(time.Time) error {
-			for i, l := range batch {
-				l.deleted(errs[i])
-			}
-			return trouble
-		}
+	r.unlock()
+	errs, trouble := callBatch(r, limit, handles, r.Queue.DeleteBatch)
+	r.lock()
+	for i, l := range batch {
+		l.deleted(errs[i])
 	}
+	return trouble
 }
 
 // deleted applies the answer to a delete.
@@ -62,7 +60,7 @@ func (l *lease) deleted(err error) {
 	switch r := l.run; {
 	case l.state == over:
 	case err == nil:
-		l.end(time.Time{})
+		l.end(0)
 		if r.Hooks.Deleted != nil {
 			r.report(func() { r.Hooks.Deleted(*l.Message) })
 		}
@@ -74,10 +72,10 @@ func (l *lease) deleted(err error) {
 	}
 }
 
-// change returns the call that renews leases and releases messages.
-func (r *run) change(batch []*lease, began time.Time) call {
+// change is the call that renews leases and releases messages.
+func (r *run) change(batch []*lease, began instant) error {
 	// After the deadline, a change could affect another receiver.
-	batch = slices.DeleteFunc(batch, func(l *lease) bool { return !began.Before(l.deadline) })
+	batch = slices.DeleteFunc(batch, func(l *lease) bool { return began >= l.deadline })
 	changes := make([]memsqs.VisibilityChange, len(batch))
 	for i, l := range batch {
 		c := memsqs.VisibilityChange{ReceiptHandle: l.ReceiptHandle, Timeout: r.leases.length}
@@ -85,30 +83,28 @@ func (r *run) change(batch []*lease, began time.Time) call {
 			c.Timeout, c.Failure = l.failure.after, memsqs.Failure{Error: l.failure.reason, MaxAttempts: l.outlook.attempts}
 			l.setSettling(true)
 		}
-		c.Timeout = max(0, min(c.Timeout, l.limit.Sub(began)))
+		c.Timeout = max(0, min(c.Timeout, l.limit.sub(began)))
 		changes[i] = c
 	}
 	// A call that hangs must leave time for another one.
-	limit := min(r.callTime(), max(r.changes.deadline(batch, began).Sub(began)/2, time.Second))
-	return func() func(time.Time) error {
-		errs, trouble := callBatch(r, limit, changes, r.Queue.ChangeVisibilityBatch)
-		return func(now time.Time) error {
-			for i, l := range batch {
-				l.changed(changes[i], errs[i], began, now)
-			}
-			return trouble
-		}
+	limit := min(r.callTime(), max(r.changes.deadline(batch, began).sub(began)/2, time.Second))
+	r.unlock()
+	errs, trouble := callBatch(r, limit, changes, r.Queue.ChangeVisibilityBatch)
+	now := r.lock()
+	for i, l := range batch {
+		l.changed(changes[i], errs[i], began, now)
 	}
+	return trouble
 }
 
 // changed applies the answer to a change.
-func (l *lease) changed(c memsqs.VisibilityChange, err error, began, now time.Time) {
-	r, end := l.run, began.Add(c.Timeout)
+func (l *lease) changed(c memsqs.VisibilityChange, err error, began, now instant) {
+	r, end := l.run, began.add(c.Timeout)
 	l.changing = false
 	switch {
 	case l.state == over:
 	case err == nil && c.Failure != (memsqs.Failure{}):
-		l.end(now.Add(c.Timeout))
+		l.end(now.add(c.Timeout))
 		if r.Hooks.Released != nil {
 			r.report(func() { r.Hooks.Released(*l.Message, c.Timeout) })
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 )
 
@@ -23,8 +24,8 @@ type stopper struct {
 	cancelCalls context.CancelFunc
 
 	begun    bool
-	began    time.Time
-	graceEnd time.Time
+	began    instant
+	graceEnd instant
 	finished bool
 	err      error // the refusal that ended the run
 }
@@ -35,50 +36,50 @@ func (s *stopper) init(r *run) {
 }
 
 // begin makes the run finish as soon as its messages have been handled.
-func (s *stopper) begin(now time.Time) {
+func (s *stopper) begin(now instant) {
 	if !s.begun {
 		s.begun, s.began = true, now
-		s.graceEnd = now.Add(max(0, cmp.Or(s.run.Grace, 20*time.Second)))
-		for _, l := range s.run.leases.all() {
+		s.graceEnd = now.add(max(0, cmp.Or(s.run.Grace, 20*time.Second)))
+		for _, l := range s.run.leases.list {
 			l.schedule()
 		}
 	}
 }
 
 // abort ends a run whose queue refuses calls.
-func (s *stopper) abort(err error, now time.Time) {
+func (s *stopper) abort(err error, now instant) {
 	if s.err != nil || s.finished {
 		return
 	}
 	s.err = err
 	s.begin(now)
 	s.run.reportQueueError(slog.LevelError, "the queue refuses calls, so the Consumer stops", err, 0)
-	for _, l := range s.run.leases.all() {
-		l.lose(err)
-	}
+	s.run.leases.loseAll(err)
 }
 
 // deadline returns when the run gives up its calls, or zero if that is not known yet.
-func (s *stopper) deadline() time.Time {
+func (s *stopper) deadline() instant {
 	if !s.begun || s.run.handlers.busy > 0 {
-		return time.Time{}
+		return 0
 	}
-	return latest(s.graceEnd, s.run.handlers.lastReturn).Add(settleTime)
+	return max(s.graceEnd, s.run.handlers.lastReturn).add(settleTime)
 }
 
 var errOutOfTime = errors.New("the Consumer has stopped before it could delete or release the message")
 
-func (s *stopper) advance(now time.Time) time.Time {
+func (s *stopper) advance(now instant) instant {
 	r, end := s.run, s.deadline()
-	if end.IsZero() || now.Before(end) && (len(r.leases.heap) > 0 || r.receiver.asked > 0) {
+	if end == 0 || now < end && (len(r.leases.list) > 0 || r.receiver.asked > 0) {
 		return end
 	}
-	for _, l := range r.leases.all() {
-		l.lose(errOutOfTime)
+	// A handler of another run can ignore its context, too.
+	if slices.ContainsFunc(r.leases.list, func(l *lease) bool { return l.state == blocked && l.owner.ctx.Err() != nil }) {
+		return 0
 	}
+	r.leases.loseAll(errOutOfTime)
 	s.finished = true
 	s.cancelCalls()
-	return time.Time{}
+	return 0
 }
 
 // wait waits for the goroutines of a finished run. It leaves them behind if a queue ignores the

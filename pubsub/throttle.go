@@ -8,30 +8,30 @@ import (
 
 // A throttle says how many handlers Pause and Rate let start. All runs of a Consumer share it.
 type throttle struct {
-	pausedUntil time.Time
-	starts      []time.Time // of the handlers that count for the Rate
+	pausedUntil instant
+	starts      []instant // of the handlers that count for the Rate
 }
 
-func (t *throttle) paused(now time.Time) bool { return now.Before(t.pausedUntil) }
+func (t *throttle) paused(now instant) bool { return now < t.pausedUntil }
 
 // allowance returns how many handlers can start now, and when that number grows.
-func (t *throttle) allowance(rate Rate, now time.Time) (n int, more time.Time) {
+func (t *throttle) allowance(rate Rate, now instant) (n int, more instant) {
 	switch {
 	case t.paused(now):
 		return 0, t.pausedUntil
 	case rate.Messages == 0:
-		return math.MaxInt, time.Time{}
+		return math.MaxInt, 0
 	}
 	for ; len(t.starts) > 0; t.starts = t.starts[1:] {
-		if more := t.starts[0].Add(cmp.Or(rate.Per, time.Second)); now.Before(more) {
+		if more := t.starts[0].add(cmp.Or(rate.Per, time.Second)); now < more {
 			return rate.Messages - len(t.starts), more
 		}
 	}
-	return rate.Messages, time.Time{}
+	return rate.Messages, 0
 }
 
 // started notes that a handler starts.
-func (t *throttle) started(rate Rate, now time.Time) {
+func (t *throttle) started(rate Rate, now instant) {
 	if rate.Messages > 0 {
 		t.starts = append(t.starts, now)
 	}

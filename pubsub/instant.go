@@ -1,0 +1,38 @@
+package pubsub
+
+import (
+	"math"
+	"time"
+)
+
+// An instant is a time on the monotonic clock. Zero means that there is none. A run compares many
+// times for each message, and with time.Time it is a quarter slower in BenchmarkConsumer.
+type instant int64
+
+// origin is the instant of Consumer.epoch. It keeps real instants far from zero.
+const origin = instant(100 * 365 * 24 * time.Hour)
+
+// readClock sets and returns c.now, even before the first run. c.mu must be held.
+func (c *Consumer) readClock() instant {
+	if c.epoch.IsZero() {
+		c.epoch = time.Now()
+	}
+	c.now = c.clock()
+	return c.now
+}
+
+// clock returns the current instant. c.mu need not be held.
+func (c *Consumer) clock() instant { return origin.add(time.Since(c.epoch)) }
+
+// add does not overflow, because users write math.MaxInt64 for "forever".
+func (t instant) add(d time.Duration) instant { return t + min(instant(d), math.MaxInt64-max(t, 0)) }
+
+func (t instant) sub(u instant) time.Duration { return time.Duration(t - u) }
+
+// earliest returns the earlier of the instants that are not zero.
+func earliest(a, b instant) instant {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
+}
