@@ -91,6 +91,17 @@ func isSubject(s string) bool {
 	return 1 <= n && n <= 100 && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
+// A protocol is a key in a message with a structure. Keys that queues do not use are all empty, so
+// that thousands of them take no memory.
+type protocol string
+
+func (p *protocol) UnmarshalText(key []byte) error {
+	if string(key) == "default" || string(key) == "sqs" {
+		*p = protocol(key)
+	}
+	return nil
+}
+
 // body returns the text for queues.
 func (m *message) body() (string, error) {
 	switch {
@@ -101,11 +112,11 @@ func (m *message) body() (string, error) {
 	case m.MessageStructure != "json":
 		return m.Message, nil
 	}
-	var byProtocol map[string]json.RawMessage
+	var byProtocol map[protocol]json.RawMessage
 	if json.Unmarshal([]byte(m.Message), &byProtocol) != nil {
 		return "", invalid("Message Structure - JSON message body failed to parse")
 	}
-	maps.DeleteFunc(byProtocol, func(_ string, value json.RawMessage) bool { return value[0] == '{' || value[0] == '[' })
+	maps.DeleteFunc(byProtocol, func(_ protocol, value json.RawMessage) bool { return value[0] == '{' || value[0] == '[' })
 	value := byProtocol["default"]
 	if value == nil {
 		return "", invalid("Message Structure - No default entry in JSON message body")
