@@ -1,11 +1,11 @@
 package durable
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -111,29 +111,68 @@ func BenchmarkCycle(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/writers=%d", journal.name, writers), func(b *testing.B) {
 				q := journal.open(b)
 				body := strings.Repeat("x", 1000)
-				ctx := context.Background()
-				var left atomic.Int64
-				left.Store(int64(b.N))
-				var wg sync.WaitGroup
 				b.ResetTimer()
-				for range writers {
-					wg.Go(func() {
-						for left.Add(-1) >= 0 {
-							_, err := q.Send(ctx, memsqs.SendInput{Body: body})
-							msgs, receiveErr := q.Receive(ctx, memsqs.ReceiveInput{})
-							err = errors.Join(err, receiveErr)
-							for _, m := range msgs {
-								err = errors.Join(err, q.Delete(ctx, m.ReceiptHandle))
-							}
-							if err != nil {
-								b.Error(err)
-								return
-							}
-						}
-					})
-				}
-				wg.Wait()
+				cycles(b, q, writers, b.N, body)
 				b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "cycles/s")
+			})
+		}
+	}
+}
+
+// cycles sends, receives and deletes n messages.
+func cycles(b *testing.B, q memsqs.AnyQueue, writers, n int, body string) {
+	ctx := b.Context()
+	var left atomic.Int64
+	left.Store(int64(n))
+	var wg sync.WaitGroup
+	for range writers {
+		wg.Go(func() {
+			for left.Add(-1) >= 0 {
+				_, err := q.Send(ctx, memsqs.SendInput{Body: body})
+				msgs, receiveErr := q.Receive(ctx, memsqs.ReceiveInput{})
+				err = errors.Join(err, receiveErr)
+				for _, m := range msgs {
+					err = errors.Join(err, q.Delete(ctx, m.ReceiptHandle))
+				}
+				if err != nil {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// BenchmarkRatio compares two queues in short turns, and reports the median ratio of their speeds.
+func BenchmarkRatio(b *testing.B) {
+	compare := func(b *testing.B, q, base memsqs.AnyQueue, writers, size int) {
+		body := strings.Repeat("x", size)
+		turn := func(q memsqs.AnyQueue) float64 {
+			start := time.Now()
+			cycles(b, q, writers, 200+16*writers, body) // enough for a checkpoint
+			return time.Since(start).Seconds()
+		}
+		var ratios []float64
+		for b.Loop() {
+			ratios = append(ratios, turn(base)/turn(q))
+		}
+		slices.Sort(ratios)
+		b.ReportMetric(ratios[len(ratios)/2], "ratio")
+		b.ReportMetric(0, "ns/op")
+	}
+	for _, writers := range []int{1, 16, 64} {
+		b.Run(fmt.Sprint("store:log/writers=", writers), func(b *testing.B) {
+			log, err := memsqs.NewQueue(memsqs.Config{Journals: []memsqs.Journal{newPlainLog(b)}})
+			require.NoError(b, err)
+			_, q := openOrders(b, newPath(b), Options{})
+			compare(b, q, log, writers, 1024)
+		})
+		for _, size := range []int{1024, 100_000} {
+			b.Run(fmt.Sprintf("cache:none/writers=%d/bytes=%d", writers, size), func(b *testing.B) {
+				_, q := openOrders(b, newPath(b), Options{BodyCache: 64 << 20})
+				_, base := openOrders(b, newPath(b), Options{})
+				compare(b, q, base, writers, size)
 			})
 		}
 	}

@@ -28,8 +28,8 @@ func TestUnusableFiles(t *testing.T) {
 		"other program": {func(t *testing.T, path string) { execute(t, path, "CREATE TABLE messages (id)") }, "another program"},
 		"newer version": {func(t *testing.T, path string) {
 			require.NoError(t, openStore(t, path, Options{}).Close())
-			execute(t, path, "PRAGMA user_version = 2")
-		}, "version 2; this program can read version 1"},
+			execute(t, path, "PRAGMA user_version = 3")
+		}, "version 3; this program can read version 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "queues.db")

@@ -12,17 +12,19 @@
 // # After a restart
 //
 // Messages keep their ids, their order, their receive counts and their receipt handles. Messages that were in flight are
-// visible at once, unless you set KeepInFlight in [Options].
+// visible at once, unless you set KeepInFlight in [Options]. After a crash, they are delivered one at a time,
+// because one of them may have caused it. A message that waits for its next attempt keeps its backoff.
 //
 // The time between the two runs counts for delays, retention and the five minutes of deduplication. If the system's clock has
-// gone back, this time counts as zero.
+// gone back, this time counts as zero. Messages that are found expired stay in the file until the queue has been open for
+// a day. They return if a later start, with the right retention and clock, finds them alive.
 //
 // A queue always has the [memsqs.Config] that you open it with, because the file has no configurations. The totals in
 // [memsqs.Stats] start at zero. The queue has forgotten the receive request attempt ids.
 //
 // # Limits
 //
-//   - Messages stay in memory too. A queue that is larger than memory belongs on Amazon SQS.
+//   - Messages stay in memory too. For a backlog that is larger than memory, set [Options].BodyCache.
 //   - A file belongs to one process. In another process, [Open] returns [ErrInUse].
 //   - The file must be on a local disk, not on a network file system.
 //   - A dead-letter queue must be in the same store as its source queue.
@@ -30,7 +32,7 @@
 //
 // # Look inside
 //
-// The file is an SQLite database. You can read it with the command sqlite3 while the program runs, but you cannot change
+// The file is an SQLite database. You can read it with the command sqlite3 while the program runs, but do not change
 // it. The view backlog has a row for each message. This shows how many messages each queue has:
 //
 //	SELECT queue, state, count(*), min(sent_at) FROM backlog GROUP BY queue, state;
@@ -43,16 +45,7 @@
 //
 //	SELECT visible_at, id, body FROM backlog WHERE state = 'in flight' ORDER BY visible_at;
 //
-// To make a backup while the program runs, use the command sqlite3 queues.db ".backup copy.db". A plain copy of queues.db
-// lacks the latest changes, which are in queues.db-wal.
-//
-// # Damaged files
-//
-// Each message has a checksum. If a message is damaged, [Store.Queue] returns an error with its id. To go on without the
-// message, stop the program and run this in sqlite3:
-//
-//	DELETE FROM messages WHERE id = '...';
-//	UPDATE queues SET messages = (SELECT count(*) FROM messages WHERE queue = queues.id);
-//
-// If SQLite itself reports damage, its command .recover saves what it can.
+// To make a backup while the program runs, call [Store.Backup]. A plain copy of queues.db lacks the latest changes,
+// which are in queues.db-wal. docs/operations.md in the repository has recipes for deploys, backups, a full disk,
+// damage and upgrades.
 package durable

@@ -21,6 +21,7 @@ func TestFormats(t *testing.T) {
 			t.Run(fmt.Sprint(format, "/", name), func(t *testing.T) {
 				dir := fmt.Sprint("testdata/format", format)
 				checkSample(t, dir, name, crash(t, filepath.Join(dir, name+".db")), Options{})
+				checkSample(t, dir, name, crash(t, filepath.Join(dir, name+".db")), Options{BodyCache: 1})
 			})
 		}
 	}
@@ -82,7 +83,8 @@ func observe(t *testing.T, path string, handles map[string]string, opts Options)
 	opts.KeepInFlight, opts.noSync = true, true
 	s := openStore(t, path, opts)
 	defer s.Close()
-	seen := map[string]any{"metadata": s.Metadata()}
+	seen := map[string]any{"metadata": s.Metadata(), "queues": s.Queues()}
+	seen["earlier"] = openIn(t, s, memsqs.Config{Name: "earlier", Clock: memsqs.NewManualClock(sampleTime)}).Peek(100)
 	for _, suffix := range []string{".fifo", ""} {
 		clock := memsqs.NewManualClock(sampleTime.Add(time.Minute))
 		q, dead := sampleQueues(t, s, suffix, memsqs.Config{Clock: clock})
@@ -122,7 +124,18 @@ func TestWriteSample(t *testing.T) {
 	require.NoError(t, os.Mkdir(dir, 0o755), "the files of a format never change")
 	ctx, clock := t.Context(), memsqs.NewManualClock(sampleTime)
 	path := filepath.Join(t.TempDir(), "queues.db")
-	s := openStore(t, path, Options{SyncInterval: time.Hour})
+	// The queue earlier has an expired, an interrupted and a damaged message.
+	earlier := memsqs.Config{Name: "earlier", Clock: memsqs.NewManualClock(sampleTime.Add(-time.Hour)), Retention: 30 * time.Minute}
+	s := openStore(t, path, Options{})
+	send(t, openIn(t, s, earlier), long("expired"))
+	require.NoError(t, s.opened("earlier").Close())
+	earlier.Clock = clock
+	send(t, openIn(t, s, earlier), "interrupted", "damaged")
+	receive(t, s.opened("earlier"))
+	path = crash(t, path)
+	execute(t, path, "UPDATE messages SET body = 'DAMAGED' WHERE body = 'damaged'")
+	s = openStore(t, path, Options{SyncInterval: time.Hour, SetAsideDamaged: true})
+	openIn(t, s, earlier)
 	require.NoError(t, s.SetMetadata("orders", `{"team": "café"}`))
 	require.NoError(t, s.SetMetadata("never opened", "text"))
 	files := map[string]string{"closed": path}
@@ -157,6 +170,7 @@ func TestWriteSample(t *testing.T) {
 		require.NoError(t, q.ChangeVisibility(ctx, receive(t, q)[0].ReceiptHandle, 0))
 		out.Handles[q.Config().Name] = take("in flight")
 		require.NoError(t, q.ChangeVisibility(ctx, take("extended"), 90*time.Minute))
+		require.NoError(t, giveBack(q, take("retrying"), 10*time.Minute, "no answer from 'café'"))
 		moving := take("moving")
 		require.NoError(t, q.ChangeVisibility(ctx, take("returned"), 0))
 		put(memsqs.SendInput{Body: "visible <é> '😀'\r\n", GroupID: "group", TraceHeader: "Root=1", Attributes: map[string]memsqs.Attribute{

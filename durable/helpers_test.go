@@ -1,11 +1,15 @@
 package durable
 
 import (
+	"context"
 	"crypto/rand"
 	"io/fs"
+	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +21,9 @@ import (
 // openStore opens a store, and closes it at the end of the test.
 func openStore(t testing.TB, path string, opts Options) *Store {
 	t.Helper()
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
 	s, err := Open(path, opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { s.Close() })
@@ -78,4 +85,93 @@ func bodies(msgs []memsqs.Message) []string {
 		all = append(all, m.Body)
 	}
 	return all
+}
+
+// tinyCache is a BodyCache for one or two bodies.
+const tinyCache = 3 * maxInline
+
+// long returns a body that is too long for the row of its message.
+func long(start string) string { return start + strings.Repeat("-", maxInline) }
+
+func newPath(t testing.TB) string { return filepath.Join(t.TempDir(), "queues.db") }
+
+// openOrders opens a store and its queue orders.
+func openOrders(t testing.TB, path string, opts Options) (*Store, memsqs.AnyQueue) {
+	t.Helper()
+	s := openStore(t, path, opts)
+	return s, openIn(t, s, memsqs.Config{Name: "orders"})
+}
+
+// fill sends n messages of the given size.
+func fill(t testing.TB, q memsqs.AnyQueue, n, size int) {
+	t.Helper()
+	for range n {
+		send(t, q, strings.Repeat("x", size))
+	}
+}
+
+// giveBack ends an attempt with an error.
+func giveBack(q memsqs.AnyQueue, handle string, backoff time.Duration, text string) error {
+	return q.ChangeVisibilityBatch(context.Background(), []memsqs.VisibilityChange{
+		{ReceiptHandle: handle, Timeout: backoff, Failure: memsqs.Failure{Error: text, MaxAttempts: 3}},
+	})
+}
+
+func fileSize(t testing.TB, path string) int {
+	t.Helper()
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	return int(info.Size())
+}
+
+// requireNoOrphans checks that all bodies and attributes in the file belong to a message.
+func requireNoOrphans(t testing.TB, s *Store) {
+	t.Helper()
+	require.NoError(t, s.flush())
+	orphans, err := s.db.read(`SELECT id FROM bodies EXCEPT SELECT body_id FROM messages EXCEPT SELECT id FROM purged_bodies
+		UNION ALL SELECT number FROM attributes WHERE (queue, number) NOT IN (SELECT queue, number FROM messages)`)
+	require.NoError(t, err)
+	require.Empty(t, orphans)
+}
+
+// need skips the test if a program is missing, except in CI.
+func need(t testing.TB, program string) {
+	t.Helper()
+	if _, err := exec.LookPath(program); err != nil {
+		require.NotEqual(t, "1", os.Getenv("MEMSQS_CI"), "%v", err)
+		t.Skip(err)
+	}
+}
+
+// runChild runs the test in another process, in which childPath returns path. The prefix is a
+// command such as strace. runChild returns what the process has printed.
+func runChild(t *testing.T, path string, prefix ...string) string {
+	args := append(prefix, os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = append(os.Environ(), "DURABLE_CHILD="+path, "GORACE=atexit_sleep_ms=0")
+	out, _ := cmd.CombinedOutput()
+	return string(out)
+}
+
+func childPath() string { return os.Getenv("DURABLE_CHILD") }
+
+// A logBuffer collects a log.
+type logBuffer struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text = append(l.text, p...)
+	return len(p), nil
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return string(l.text)
 }

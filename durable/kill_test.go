@@ -25,12 +25,13 @@ import (
 //   - A message whose delete was acknowledged is gone.
 //   - Ids, receive counts, receipt handles and the order of message groups are as before.
 //
-// DURABLE_KILLS is the number of kills.
+// Every second process has a tiny BodyCache. DURABLE_KILLS is the number of kills.
 func TestKill(t *testing.T) {
 	kills, _ := strconv.Atoi(cmp.Or(os.Getenv("DURABLE_KILLS"), "100"))
 	path := filepath.Join(t.TempDir(), "queues.db")
 	l := ledger{messages: make(map[string]*entry)}
-	for range kills {
+	for i := range kills {
+		l.cache = int64(i % 2 * tinyCache)
 		l.run(t, path)
 		l.check(t, path)
 	}
@@ -77,9 +78,8 @@ func useQueues(path string) {
 			os.Exit(1)
 		}
 	}
-	s, err := Open(path, Options{KeepInFlight: true})
-	must(err)
-	_, err = s.db.conn.ExecContext(context.Background(), "PRAGMA wal_autocheckpoint = 50") // pages, so that there are many checkpoints
+	cache, _ := strconv.ParseInt(os.Getenv("KILL_ME_CACHE"), 10, 64)
+	s, err := Open(path, Options{KeepInFlight: true, BodyCache: cache, walSize: 200 << 10}) // for many checkpoints
 	must(err)
 	queues, err := openAll(s)
 	must(err)
@@ -93,9 +93,9 @@ func useQueues(path string) {
 	ctx := context.Background()
 	for i := range next {
 		send := func(n int) {
-			q, in := queues[1], memsqs.SendInput{Body: body(i, n)}
+			q, in := queues[1], memsqs.SendInput{Body: nthBody(i, n)}
 			if i%2 == 1 {
-				q, in.GroupID, in.DeduplicationID = queues[3], fmt.Sprint(i), in.Body
+				q, in.GroupID, in.DeduplicationID = queues[3], fmt.Sprint(i), fmt.Sprint(i, "/", n)
 			}
 			fmt.Println("send", in.Body)
 			sent, err := q.Send(ctx, in)
@@ -143,13 +143,15 @@ func useQueues(path string) {
 	select {}
 }
 
-// body returns the body of the nth message of a goroutine. Half of the goroutines use the FIFO queue.
-func body(goroutine, n int) string {
-	return fmt.Sprintf("%s/%d/%d", []string{"order", "job"}[goroutine%2], goroutine, n)
+// nthBody returns the body of the nth message of a goroutine. Half of the goroutines use the FIFO
+// queue. Most bodies are too long for the row of their message.
+func nthBody(goroutine, n int) string {
+	return fmt.Sprintf("%s%s/%d/%d", []string{"order", "job"}[goroutine%2], strings.Repeat("-", n%3*maxInline), goroutine, n)
 }
 
 // A ledger knows which messages must be in the file, and which can be.
 type ledger struct {
+	cache                                 int64             // the BodyCache of the next process
 	messages                              map[string]*entry // by body
 	next                                  [16]int
 	sends, receives, deletes, deadLetters int
@@ -173,12 +175,12 @@ func (l *ledger) run(t *testing.T, path string) {
 	numbers := ""
 	for i, next := range l.next {
 		again := next
-		for again > max(0, next-3) && time.Since(l.messages[body(i, again-1)].sentAt) < 4*time.Minute {
+		for again > max(0, next-3) && time.Since(l.messages[nthBody(i, again-1)].sentAt) < 4*time.Minute {
 			again--
 		}
 		numbers += fmt.Sprintf("%d-%d ", again, next)
 	}
-	cmd.Env = append(os.Environ(), "KILL_ME="+path, "KILL_ME_NEXT="+numbers)
+	cmd.Env = append(os.Environ(), "KILL_ME="+path, "KILL_ME_NEXT="+numbers, fmt.Sprint("KILL_ME_CACHE=", l.cache))
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -275,6 +277,7 @@ func (l *ledger) check(t *testing.T, path string) {
 			e.deleted = true
 		}
 	}
+	requireNoOrphans(t, s)
 	require.NoError(t, s.Close())
 }
 

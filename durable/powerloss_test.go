@@ -19,9 +19,7 @@ import (
 //
 // It needs strace. Without it, a killed process would prove nothing: the operating system still has its writes.
 func TestPowerLoss(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skip("strace is not installed")
-	}
+	need(t, "strace")
 	dir := t.TempDir()
 	log := filepath.Join(dir, "strace")
 	out, err := strace(filepath.Join(dir, "queues.db"), "300ms", "-xx", "-s", "1000000", "-o", log, "-e", "trace=open,openat,write,pwrite64,ftruncate,fsync,fdatasync,unlink,unlinkat")
@@ -58,9 +56,7 @@ func strace(path, most string, args ...string) (string, error) {
 // If one write or sync fails, the store stops, although later ones would succeed. Everything that was acknowledged is in the
 // file.
 func TestFailingDisk(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skip("strace is not installed")
-	}
+	need(t, "strace")
 	for _, fault := range []string{"fsync:error=EIO", "pwrite64:error=ENOSPC", "pwrite64:error=EIO"} {
 		for _, when := range []int{2, 5, 10, 20} {
 			path := filepath.Join(t.TempDir(), "queues.db")

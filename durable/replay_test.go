@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +25,9 @@ func TestReplay(t *testing.T) {
 			opts := Options{noSync: true, KeepInFlight: true}
 			if seed%4 < 2 {
 				opts.SyncInterval = time.Hour // so that a transaction has many changes
+			}
+			if seed%8 < 4 {
+				opts.BodyCache = tinyCache
 			}
 			synctest.Test(t, func(t *testing.T) { replay(t, rand.New(rand.NewPCG(seed, 0)), opts, seed%2 == 0) })
 		})
@@ -88,7 +92,10 @@ func replay(t *testing.T, r *rand.Rand, opts Options, fifo bool) {
 		switch n := r.IntN(100); {
 		case n < 25:
 			name = "send"
-			in := memsqs.SendInput{Body: fmt.Sprint("body ", step), GroupID: fmt.Sprint(r.IntN(3))}
+			in := memsqs.SendInput{Body: fmt.Sprint("body ", step, strings.Repeat("-", step%3*maxInline)), GroupID: fmt.Sprint(r.IntN(3))}
+			if step%2 == 0 {
+				in.Attributes = map[string]memsqs.Attribute{"a": {DataType: "String", StringValue: in.Body}}
+			}
 			if fifo {
 				in.DeduplicationID = fmt.Sprint(r.IntN(50))
 			} else if r.IntN(2) == 0 {
@@ -118,6 +125,11 @@ func replay(t *testing.T, r *rand.Rand, opts Options, fifo bool) {
 		case n < 62:
 			name = "delete"
 			call = func(q memsqs.AnyQueue, side int) (any, error) { return nil, q.Delete(ctx, handle(side)) }
+		case n < 66:
+			name = "fail"
+			call = func(q memsqs.AnyQueue, side int) (any, error) {
+				return nil, giveBack(q, handle(side), 5*time.Second, fmt.Sprint("error ", step))
+			}
 		case n < 72:
 			name = "change visibility"
 			d := time.Duration(r.IntN(20)) * time.Second
@@ -142,6 +154,7 @@ func replay(t *testing.T, r *rand.Rand, opts Options, fifo bool) {
 			time.Sleep(time.Duration(r.IntN(3)) * 3 * time.Second)
 			s = openStore(t, path, opts)
 			openStored()
+			requireNoOrphans(t, s)
 			continue
 		}
 		wantValue, wantErr := call(p.memory, 0)

@@ -1,17 +1,16 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/gofrs/flock"
 
 	"github.com/memsqs/memsqs"
 )
@@ -24,6 +23,10 @@ var (
 	// all calls to its queues return it. Make room on the disk, close the store, and open the file again. The file has
 	// the changes of all calls that have succeeded, except those of the last SyncInterval.
 	ErrFailed = errors.New("the store has failed")
+
+	// ErrDamaged means that a row of the file is missing or has a wrong checksum. To go on with the
+	// other rows, set [Options].SetAsideDamaged.
+	ErrDamaged = errors.New("damaged")
 )
 
 // Options are the options of [Open]. With the zero Options, a call to a queue returns when its changes are on disk.
@@ -36,20 +39,40 @@ type Options struct {
 	// KeepInFlight changes what happens to messages that were in flight when the program ended. By default, they are
 	// visible after the restart, because their receivers have ended with the program. With KeepInFlight, they stay
 	// hidden until their visibility timeouts end. Set it if other programs receive the messages, for example from an
-	// sqshttp.Server.
+	// sqshttp.Server. A message that waits for its next attempt always stays hidden.
 	KeepInFlight bool
 
-	noSync bool // for tests: leaves it to the operating system when to write the file to disk
+	// BodyCache is how many bytes of message bodies stay in memory, for all queues together. The other
+	// bodies stay in the file until a call needs them, so a backlog can be larger than memory. Zero
+	// keeps all bodies in memory.
+	//
+	// Attributes, bodies of up to 256 bytes, and bodies that are not on disk yet are always in memory.
+	// A body that turns out damaged is set aside, even without SetAsideDamaged. After [Store.Close],
+	// Peek only shows the bodies that are in memory.
+	BodyCache int64
+
+	// SetAsideDamaged opens a queue in spite of damaged messages. The store moves them to the table
+	// damaged, and logs their ids. By default, opening such a queue returns [ErrDamaged].
+	SetAsideDamaged bool
+
+	// Logger gets reports of damaged and expired messages, and of a failed write. It must not use the
+	// store or its queues. Nil means [slog.Default].
+	Logger *slog.Logger
+
+	// For tests.
+	noSync  bool  // leaves it to the operating system when to write the file to disk
+	walSize int64 // instead of the constant
 }
 
 // A Store keeps queues in a file. All methods are safe for concurrent use.
 type Store struct {
-	opts Options
-	path string
-	lock *flock.Flock
-	db   *database
+	opts   Options
+	path   string
+	db     *database
+	bodies cache
 
-	opening sync.Mutex // held while a queue is opened or removed; locked before all others
+	backups sync.RWMutex // held for reading by Backup; locked before all others
+	opening sync.Mutex   // held while a queue is opened or removed; locked next
 
 	mu      sync.Mutex // guards the fields below, and the queues; locked after a memsqs queue
 	queues  map[string]*queue
@@ -58,6 +81,9 @@ type Store struct {
 	running *batch // is being written, or nil
 	failure error
 	closed  bool
+
+	untidy    bool // the file can shrink
+	tidyTimer bool // a timer will give space back
 }
 
 // A queue is a queue in the file.
@@ -68,12 +94,20 @@ type queue struct {
 	metadata string
 	key      [2]uint64 // of the receipt handles
 	messages int64     // how many are in the file after the next batch
+	expired  int64     // how many of them are kept; see keptMessage
+	damaged  int64     // how many are in the table damaged
 	latest   memsqs.Mark
+	lastBody int64         // the greatest id that a body of the store has had
+	zeroAt   int64         // see ageAt
+	uptime   time.Duration // see keepExpired
+	running  bool          // it has changed since its last clean end
 
 	open        memsqs.AnyQueue  // may be closed; nil if it has not been opened in this process
 	changed     bool             // since the latest batch
 	arriving    map[string]int64 // row numbers of messages that have left another queue, by message id; see Write
 	lastArrival int64
+	newMetadata bool    // since the latest batch
+	keeper      *keeper // or nil
 }
 
 const (
@@ -83,48 +117,31 @@ const (
 
 // Open opens the file at path, or creates it. If the file is open already, Open returns [ErrInUse]. During a deploy,
 // call Open again until the earlier process has ended.
+//
+// A new file has mode 0600. Open converts a file of an older format, which older programs then refuse.
+// It refuses names such as ":memory:" and "file:queues.db?mode=ro", unless such a file exists.
 func Open(path string, opts Options) (*Store, error) {
+	if opts.BodyCache < 0 {
+		return nil, fmt.Errorf("durable: BodyCache is %d; it must be 0 or more", opts.BodyCache)
+	}
 	resolved, err := resolve(path)
 	if err != nil {
-		return nil, fmt.Errorf("durable: %s: %w", path, err)
+		return nil, fmt.Errorf("durable: %s: %w", cmp.Or(path, `""`), err)
 	}
-	path = resolved
-	s := &Store{opts: opts, path: path, lock: flock.New(path + ".lock"), db: new(database), queues: make(map[string]*queue), next: newBatch()}
-	locked, err := s.lock.TryLock()
-	if err == nil && !locked {
-		err = ErrInUse
-	}
-	if err != nil {
+	s := &Store{opts: opts, path: resolved, queues: make(map[string]*queue), next: newBatch()}
+	s.bodies = cache{store: s, limit: opts.BodyCache}
+	if s.db, err = openDatabase(s.path, opts); err != nil {
 		return nil, s.wrap(err)
 	}
-	err = s.db.open(path, opts.noSync)
-	var queues []*queue
-	if err == nil {
-		queues, err = s.db.queues()
-	}
-	if err != nil {
+	if err := s.loadQueues(); err != nil {
 		s.db.close()
-		s.lock.Close()
 		return nil, s.wrap(err)
-	}
-	for _, q := range queues {
-		s.queues[q.name] = q
-		s.lastID = max(s.lastID, q.id)
 	}
 	return s, nil
 }
 
-// resolve returns a path without symbolic links, so that two paths to one file have the same lock.
-func resolve(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	if _, err := os.Lstat(path); err == nil {
-		return filepath.EvalSymlinks(path)
-	}
-	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
-	return filepath.Join(dir, filepath.Base(path)), err
+func (s *Store) logger() *slog.Logger {
+	return cmp.Or(s.opts.Logger, slog.Default()).With("file", s.path)
 }
 
 func (s *Store) wrap(err error) error { return fmt.Errorf("durable: %s: %w", s.path, err) }
@@ -149,22 +166,20 @@ func openQueue[Q memsqs.AnyQueue](s *Store, cfg memsqs.Config, kind string, crea
 	if earlier != nil && earlier.Err() == nil {
 		return none, s.wrap(fmt.Errorf("queue %q is open already", cfg.Name))
 	}
-	if err := s.flush(); err != nil { // the earlier queue may have changes that are not in the file yet
-		return none, err
-	}
 	if err := s.lockOpen(); err != nil {
 		return none, err
 	}
 	q := s.queue(cfg.Name)
-	l := loader{db: s.db, queue: *q, release: !s.opts.KeepInFlight && earlier == nil}
+	s.stopKeeping(q)
+	l := s.newLoader(q, &cfg, kind)
 	s.mu.Unlock()
-	if l.queue.kind != "" && l.queue.kind != kind {
-		return none, s.wrap(fmt.Errorf("queue %q is a %s queue", cfg.Name, l.queue.kind))
+	if err := s.flush(); err != nil { // the earlier queue may have changes that are not in the file yet
+		return none, err
 	}
-	cfg.Snapshot = &memsqs.Snapshot{
-		Key: l.queue.key, Mark: l.queue.latest,
-		Messages: l.messages, Removed: l.removed, Queue: s.opened,
+	if l.before.kind != "" && l.before.kind != kind {
+		return none, s.wrap(fmt.Errorf("queue %q is a %s queue", cfg.Name, l.before.kind))
 	}
+	cfg.Snapshot = l.snapshot()
 	if !slices.Contains(cfg.Journals, memsqs.Journal(journal{s})) { // as in the Config of an earlier queue
 		cfg.Journals = append(slices.Clone(cfg.Journals), journal{s})
 	}
@@ -173,14 +188,13 @@ func openQueue[Q memsqs.AnyQueue](s *Store, cfg memsqs.Config, kind string, crea
 		return none, err
 	}
 	if l.err != nil {
-		return none, s.wrap(l.err)
+		err = s.wrap(l.err)
+	} else {
+		err = l.finish(opened, kind)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	q.kind, q.open, q.arriving, q.lastArrival = kind, opened, l.arriving, l.lastArrival
-	for _, r := range l.released { // so that they stay visible when the queue is opened again
-		s.next.put(rowKey{q.id, int64(r.Position.Number)}, updateRow, &r)
-		s.markChanged(q)
+	if err != nil {
+		opened.Close() // which gives its room in a Limit back
+		return none, err
 	}
 	return opened, nil
 }
@@ -200,7 +214,7 @@ func (s *Store) queue(name string) *queue {
 	q := s.queues[name]
 	if q == nil {
 		s.lastID++
-		q = &queue{id: s.lastID, name: name, key: [2]uint64{rand.Uint64(), rand.Uint64()}, lastArrival: math.MinInt64}
+		q = &queue{id: s.lastID, name: name, key: [2]uint64{rand.Uint64(), rand.Uint64()}, lastArrival: math.MinInt64, newMetadata: true}
 		s.queues[name] = q
 	}
 	return q
@@ -214,6 +228,35 @@ func (s *Store) opened(name string) memsqs.AnyQueue {
 		return q.open
 	}
 	return nil
+}
+
+// A QueueInfo describes a queue of a store.
+type QueueInfo struct {
+	Name string
+	FIFO bool
+	Open bool // the program has opened the queue, and has not closed it
+
+	Messages int // in any state, without the next two
+	Expired  int // found expired when the queue was opened, and still in the file
+	Damaged  int // set aside
+}
+
+// Queues returns the queues of the store, sorted by name, without opening them. Use it to find the
+// messages of a queue that the program no longer opens. It leaves out names that only have metadata.
+func (s *Store) Queues() []QueueInfo {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var infos []QueueInfo
+	for _, q := range s.queues {
+		if q.kind != "" || q.messages > 0 {
+			infos = append(infos, QueueInfo{
+				Name: q.name, FIFO: q.kind == kindFIFO, Open: q.open != nil && q.open.Err() == nil,
+				Messages: int(q.messages - q.expired), Expired: int(q.expired), Damaged: int(q.damaged),
+			})
+		}
+	}
+	slices.SortFunc(infos, func(a, b QueueInfo) int { return cmp.Compare(a.Name, b.Name) })
+	return infos
 }
 
 // Remove closes a queue and removes it from the file, with its messages and its metadata.
@@ -241,7 +284,7 @@ func (s *Store) SetMetadata(queue, text string) error {
 		return err
 	}
 	q := s.queue(queue)
-	q.metadata = text
+	q.metadata, q.newMetadata = text, true
 	s.markChanged(q)
 	s.mu.Unlock()
 	return journal{s}.Sync()
@@ -268,7 +311,11 @@ func (s *Store) Err() error {
 }
 
 // Close closes the queues, writes the changes that are not in the file yet, and closes the file.
+// After a purge, it spends up to two seconds on shrinking the file.
 func (s *Store) Close() error {
+	s.db.closing.Store(true)
+	s.backups.Lock()
+	defer s.backups.Unlock()
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	s.mu.Lock()
@@ -278,12 +325,20 @@ func (s *Store) Close() error {
 	if closed {
 		return nil
 	}
-	s.closeQueues(nil)
-	err := s.flush()
+	s.closeQueues(s.Err())
+	s.mu.Lock()
+	for _, q := range s.queues {
+		s.stopKeeping(q)
+		if q.open != nil && q.running {
+			q.running = false
+			s.markChanged(q)
+		}
+	}
+	s.mu.Unlock()
+	err := s.tidyNow()
 	if closeErr := s.db.close(); err == nil && closeErr != nil {
 		err = s.wrap(closeErr)
 	}
-	s.lock.Close()
 	return err
 }
 

@@ -1,103 +1,23 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/memsqs/memsqs"
 )
 
-// A batch has the changes that one transaction writes. It has the latest state of each message, not its history. So a
-// message that is sent and deleted between two transactions is never written.
-type batch struct {
-	rows    map[rowKey]*row
-	spare   *row // a removed row, for put to use again; with a SyncInterval, this saves 5 to 10 % of the time
-	cleared []clearing
-	removed []removedMessage
-	queues  []*queue // those that have changed
-	states  []queue  // copies of them, at the end of the batch
-
-	writer bool          // a goroutine will write the batch, or writes it
-	timer  bool          // a timer will write the batch
-	done   chan struct{} // closed when the batch is safe, or has failed
-	err    error         // the result, when done is closed
-}
-
-// A rowKey is the key of a row in the table messages. Rows of messages that have not arrived yet have negative numbers.
-type rowKey struct{ queue, number int64 }
-
-// A row is a change to a row of the table messages.
-type row struct {
-	op     operation
-	record memsqs.Record
-}
-
-type operation int
-
-const (
-	insertRow operation = iota
-	updateRow
-	deleteRow
-)
-
-// A clearing removes the messages of a queue, or the whole queue. It takes place before all other changes of its batch.
-type clearing struct {
-	queue int64
-	whole bool
-}
-
-// A removedMessage is a FIFO message that is gone, and whose deduplication id is still taken.
-type removedMessage struct {
-	key                          rowKey
-	id, groupID, deduplicationID string
-	stored                       time.Duration // when it was sent, on the queue's clock
-}
-
-func newBatch() *batch {
-	return &batch{rows: make(map[rowKey]*row), done: make(chan struct{})}
-}
-
-func (b *batch) put(k rowKey, op operation, r *memsqs.Record) {
-	if old := b.rows[k]; old != nil {
-		old.record = *r // and an insert stays an insert
-		return
-	}
-	if b.spare == nil {
-		b.spare = new(row)
-	}
-	b.spare.op, b.spare.record = op, *r
-	b.rows[k], b.spare = b.spare, nil
-}
-
-func (b *batch) remove(k rowKey) {
-	if old := b.rows[k]; old != nil && old.op == insertRow {
-		delete(b.rows, k)
-		b.spare = old
-		return
-	}
-	b.rows[k] = &row{op: deleteRow}
-}
-
-// clear removes the messages that are in the queue, or the whole queue with those that have not arrived yet.
-func (b *batch) clear(q *queue, whole bool) {
-	for k := range b.rows {
-		if k.queue == q.id && (whole || k.number > 0) {
-			delete(b.rows, k)
-		}
-	}
-	b.removed = slices.DeleteFunc(b.removed, func(m removedMessage) bool { return m.key.queue == q.id })
-	if whole {
-		b.queues = slices.DeleteFunc(b.queues, func(other *queue) bool { return other == q })
-	}
-	b.cleared = append(b.cleared, clearing{q.id, whole})
-}
-
 // A journal is the memsqs.Syncer of a store.
 type journal struct{ *Store }
 
-var _ memsqs.Syncer = journal{}
+var (
+	_ memsqs.ContextSyncer = journal{}
+	_ memsqs.LazyJournal   = journal{}
+)
+
+func (journal) LoadsBodies() {}
 
 // rememberFor is how long the deduplication id of a FIFO message is taken.
 const rememberFor = 5 * time.Minute
@@ -116,61 +36,63 @@ func (s journal) Write(c *memsqs.Change) error {
 	if q == nil || c.Counter < q.latest.Counter { // as when memsqs.NewQueue gets the Config of a queue of the store
 		return s.wrap(fmt.Errorf("queue %q does not belong to the store; use Store.Queue or Store.FIFOQueue to open it", c.Queue))
 	}
-	q.latest = c.Mark
+	q.latest, q.running = c.Mark, true
 	s.markChanged(q)
 	m := &c.Message
 	k := rowKey{q.id, int64(m.Position.Number)}
 	if number, ok := q.arriving[m.ID]; ok {
 		delete(q.arriving, m.ID)
 		q.messages--
-		s.next.remove(rowKey{q.id, number})
+		s.next.remove(rowKey{q.id, number}, m)
 		if c.Event == memsqs.EventDeleted { // a duplicate, which does not arrive
+			s.next.removeBody(m)
 			return nil
 		}
 	}
 	switch c.Event {
 	case memsqs.EventSent, memsqs.EventArrived:
 		q.messages++
-		s.next.put(k, insertRow, m)
+		s.next.insert(k, m, c.Time.Add(m.Position.Stored-c.Age))
 	case memsqs.EventReceived, memsqs.EventVisibilityChanged:
-		s.next.put(k, updateRow, m)
+		s.next.put(k, m)
 	case memsqs.EventPurged:
+		s.purgeKept(q)
 		q.messages = int64(len(q.arriving))
 		s.next.clear(q, false)
 	case memsqs.EventDeleted, memsqs.EventExpired, memsqs.EventMoved:
+		if b := bodyOf(m); b != nil && b.missing.Load() && c.Event != memsqs.EventMoved {
+			s.setAside(q, k, m.ID)
+			go s.flush() // a receive reads its bodies after its sync
+			return nil
+		}
 		q.messages--
-		s.next.remove(k)
+		s.next.remove(k, m)
 		if q.kind == kindFIFO && c.Age-m.Position.Stored < rememberFor {
 			s.next.removed = append(s.next.removed, removedMessage{k, m.ID, m.GroupID, m.DeduplicationID, m.Position.Stored})
 		}
-		if to := s.queues[c.To]; c.Event == memsqs.EventMoved && to != nil {
-			s.markChanged(to)
-			if to.arriving == nil {
-				to.arriving = make(map[string]int64)
-			}
-			to.messages++
-			to.lastArrival++
-			to.arriving[c.Moved.ID] = to.lastArrival
-			s.next.put(rowKey{to.id, to.lastArrival}, insertRow, c.Moved)
+		to := s.queues[c.To]
+		if c.Event != memsqs.EventMoved || to == nil {
+			s.next.removeBody(m)
+			return nil
 		}
+		s.markChanged(to)
+		if to.arriving == nil {
+			to.arriving = make(map[string]int64)
+		}
+		to.messages++
+		to.lastArrival++
+		to.arriving[c.Moved.ID] = to.lastArrival
+		s.next.insert(rowKey{to.id, to.lastArrival}, c.Moved, c.Time)
 	}
 	return nil
 }
 
-// maxWaiting is how many rows can wait for the end of a SyncInterval. Then calls wait for a write, so that the program
-// cannot send faster than the disk writes.
-const maxWaiting = 10_000
-
-func (s journal) Sync() error {
-	if s.opts.SyncInterval > 0 {
-		s.mu.Lock()
-		waiting, err := len(s.next.rows)+len(s.next.removed), s.failure
-		s.mu.Unlock()
-		if waiting < maxWaiting {
-			return err
-		}
-	}
-	return s.flush()
+// setAside moves a message to the table damaged. s.mu must be held.
+func (s *Store) setAside(q *queue, k rowKey, id string) {
+	q.messages--
+	q.damaged++
+	s.next.damaged = append(s.next.damaged, damagedMessage{k, q.name, id})
+	s.markChanged(q)
 }
 
 // markChanged notes that q has changed, so that the next transaction writes it. s.mu must be held.
@@ -179,64 +101,136 @@ func (s *Store) markChanged(q *queue) {
 		q.changed = true
 		s.next.queues = append(s.next.queues, q)
 	}
-	if s.opts.SyncInterval > 0 && !s.next.timer {
+	if s.opts.SyncInterval > 0 && !s.next.timer && !s.closed {
 		s.next.timer = true
 		time.AfterFunc(s.opts.SyncInterval, func() { s.flush() })
 	}
 }
 
-// flush returns when all changes that were made before the call are safe.
+func (s journal) Sync() error { return s.SyncContext(context.Background()) }
+
+func (s journal) SyncContext(ctx context.Context) error {
+	if s.opts.SyncInterval > 0 {
+		return s.syncIfFull(ctx)
+	}
+	return s.Store.Sync(ctx)
+}
+
+// Flush is Store.Sync for code that only has a queue.
+func (s journal) Flush(ctx context.Context) error { return s.Store.Sync(ctx) }
+
+func (s *Store) syncIfFull(ctx context.Context) error {
+	s.mu.Lock()
+	full, err := s.next.full(), s.failure
+	s.mu.Unlock()
+	if !full {
+		return err
+	}
+	return s.Sync(ctx)
+}
+
+func (s *Store) flush() error { return s.Sync(context.Background()) }
+
+// Sync returns when all changes that were made before the call are on disk. You only need it with
+// a SyncInterval. If the disk hangs and ctx is done, Sync returns the error of ctx.
 //
-// There is no goroutine for this. The first caller that needs a batch writes it, after the batch before it. Meanwhile,
-// the other callers wait, and new changes go to the next batch.
-func (s *Store) flush() error {
+// Code that only has a queue finds the store in the Journals of its Config. That journal has a
+// method Flush(context.Context) error, which calls Sync.
+func (s *Store) Sync(ctx context.Context) error {
+	// The first caller that needs a batch writes it, after the batch before it. Meanwhile, the other
+	// callers wait, and new changes go to the next batch.
 	s.mu.Lock()
 	b := s.next
-	if len(b.queues) == 0 && len(b.cleared) == 0 {
+	if b.empty() {
 		b = s.running // nothing is new: wait for this batch
 	}
 	if b == nil {
 		defer s.mu.Unlock()
 		return s.failure
 	}
-	if b.writer {
-		s.mu.Unlock()
-		<-b.done
+	first, earlier := b.done == nil, s.running
+	if first {
+		b.done = make(chan struct{})
+	}
+	s.mu.Unlock()
+	if first && ctx.Done() == nil {
+		s.write(b, earlier)
+	} else if first {
+		go s.write(b, earlier)
+	}
+	return s.wait(ctx, b)
+}
+
+// hungAfter is how long a write must take before a call gives it up. So on a healthy disk, a
+// cancelled call still knows its outcome, and a cancelled receive leaves no messages in flight.
+const hungAfter = 250 * time.Millisecond
+
+// wait returns the result of a batch.
+func (s *Store) wait(ctx context.Context, b *batch) error {
+	select {
+	case <-b.done:
 		return b.err
+	case <-ctx.Done():
 	}
-	b.writer = true
-	if earlier := s.running; earlier != nil {
-		s.mu.Unlock()
-		<-earlier.done
+	for {
+		patience := hungAfter
 		s.mu.Lock()
+		if s.running != nil && (s.running == b || s.next == b) {
+			patience -= time.Since(s.running.started)
+		}
+		s.mu.Unlock()
+		if patience <= 0 {
+			return s.wrap(fmt.Errorf("the write has not ended, so its outcome is unknown: %w", ctx.Err()))
+		}
+		select {
+		case <-b.done:
+			return b.err
+		case <-time.After(patience):
+		}
 	}
-	for _, q := range b.queues {
-		q.changed = false
-		b.states = append(b.states, *q)
+}
+
+// write writes the next batch, b, after the earlier one, which can be nil.
+func (s *Store) write(b, earlier *batch) {
+	if earlier != nil {
+		<-earlier.done
 	}
+	s.mu.Lock()
+	b.seal(s.bodies.lastID.Load())
 	s.next, s.running = newBatch(), b
 	b.err = s.failure
 	s.mu.Unlock()
 
 	if b.err == nil {
 		if err := s.db.write(b); err != nil {
-			b.err = s.wrap(fmt.Errorf("%w: %w", ErrFailed, err))
+			b.err = s.fail(err)
+		}
+	}
+	if b.err == nil {
+		for _, body := range b.newBodies {
+			s.bodies.add(body, body.text)
+		}
+		for _, m := range b.damaged {
+			s.logger().Error("durable: a damaged message was set aside in the table damaged", "queue", m.queue, "id", m.id)
 		}
 	}
 	s.mu.Lock()
 	s.running = nil
-	first := b.err != nil && s.failure == nil
-	s.failure = b.err // an earlier failure stays, because b.err began with it
+	s.tidyLater()
 	s.mu.Unlock()
 	close(b.done)
-	if first {
-		s.closeQueues(b.err) // ends waiting receives
-	}
-	return b.err
 }
 
-// Sync returns when all changes that were made before the call are on disk.
-func (s *Store) Sync(ctx context.Context) error { return s.flush() }
-
-// Flush is Store.Sync for code that only has a queue.
-func (s journal) Flush(ctx context.Context) error { return s.Store.Sync(ctx) }
+// fail stops the store, and returns the error of its calls. A queue may be locked.
+func (s *Store) fail(err error) error {
+	s.mu.Lock()
+	first := s.failure == nil
+	s.failure = cmp.Or(s.failure, s.wrap(fmt.Errorf("%w: %w", ErrFailed, err)))
+	failure := s.failure
+	s.mu.Unlock()
+	if first {
+		go s.closeQueues(failure) // ends waiting receives
+		s.logger().Error("durable: the store has failed", "error", err)
+	}
+	return failure
+}

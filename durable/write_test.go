@@ -23,7 +23,7 @@ func TestOneSyncForAll(t *testing.T) {
 		queues := []memsqs.AnyQueue{openIn(t, s, memsqs.Config{Name: "orders"}), openIn(t, s, memsqs.Config{Name: "jobs.fifo"})}
 		require.NoError(t, s.flush())
 
-		earlier := &batch{writer: true, done: make(chan struct{})} // is being written
+		earlier := &batch{done: make(chan struct{})} // is being written
 		s.running = earlier
 		next := s.next
 		var sent atomic.Int64
@@ -157,10 +157,10 @@ func TestFileChangedByAnotherProgram(t *testing.T) {
 	s := openStore(t, path, Options{})
 	q := openIn(t, s, memsqs.Config{Name: "orders"})
 	send(t, q, "a")
-	_, err := s.db.exec("COMMIT")
+	err := s.db.exec("COMMIT")
 	require.NoError(t, err)
 	execute(t, path, "DELETE FROM messages")
-	_, err = s.db.exec("BEGIN IMMEDIATE")
+	err = s.db.exec("BEGIN IMMEDIATE")
 	require.NoError(t, err)
 	_, err = q.Send(t.Context(), memsqs.SendInput{Body: "b"})
 	require.ErrorIs(t, err, ErrFailed)
@@ -187,4 +187,23 @@ func TestSyncInterval(t *testing.T) {
 		}
 		require.LessOrEqual(t, len(s.next.rows), maxWaiting)
 	})
+}
+
+// Sync makes changes safe before the end of the interval, also for code that only has the queue.
+func TestSync(t *testing.T) {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{SyncInterval: time.Hour})
+	flush := q.Config().Journals[0].(interface{ Flush(context.Context) error }).Flush
+	for i, sync := range []func(context.Context) error{s.Sync, flush} {
+		send(t, q, "a")
+		require.NoError(t, sync(t.Context()))
+		require.Equal(t, i+1, openStore(t, crash(t, path), Options{}).Queues()[0].Messages)
+	}
+}
+
+// A store can be opened outside of the bubble in which its queues are used.
+func TestStoreOutsideBubble(t *testing.T) {
+	s := openStore(t, newPath(t), Options{})
+	synctest.Test(t, func(t *testing.T) { send(t, openIn(t, s, memsqs.Config{Name: "orders"}), "a") })
+	require.NoError(t, s.Close())
 }

@@ -1,0 +1,150 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+// Backup writes a copy of the store to a new file, while the queues go on working. The copy has all
+// changes that were made before the call. It is complete and on disk when it appears at path.
+//
+// If path exists, Backup returns [fs.ErrExist]. [Store.Close] waits for a running Backup, so end
+// ctx first. To use the copy, call [Restore].
+func (s *Store) Backup(ctx context.Context, path string) error {
+	s.backups.RLock()
+	defer s.backups.RUnlock()
+	if err := s.lockOpen(); err != nil {
+		return err
+	}
+	s.mu.Unlock()
+	if err := s.Sync(ctx); err != nil {
+		return err
+	}
+	if err := backup(ctx, s.path, path); err != nil {
+		return s.wrap(fmt.Errorf("backup to %s: %w", path, err))
+	}
+	return nil
+}
+
+func backup(ctx context.Context, from, to string) error {
+	to, err := resolve(to)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{to, to + "-wal"} {
+		if _, err := os.Lstat(name); err == nil {
+			return fmt.Errorf("%s: %w", filepath.Base(name), fs.ErrExist)
+		}
+	}
+	copied, err := copyBeside(ctx, from, to)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(copied)
+	return rename(copied, to)
+}
+
+// Restore replaces the store at path with a copy of a backup. If the store is open, Restore returns
+// [ErrInUse]. If the backup is not a store, or SQLite cannot read it, Restore changes nothing.
+//
+// Restore deletes nothing. It moves the old file and its WAL into a new directory, whose name is
+// path with ".replaced-" and a number.
+func Restore(ctx context.Context, backup, path string) error {
+	if err := restore(ctx, backup, path); err != nil {
+		return fmt.Errorf("durable: restoring %s from %s: %w", path, backup, err)
+	}
+	return nil
+}
+
+func restore(ctx context.Context, backup, path string) error {
+	backup, err1 := resolve(backup)
+	path, err2 := resolve(path)
+	_, err3 := os.Stat(backup)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return err
+	}
+	copied, err := copyBeside(ctx, backup, path)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(copied)
+	files, err := lockFiles(path)
+	if err != nil {
+		return err
+	}
+	defer files.close()
+	files.db.Close() // for Windows; the lock on the name stays
+	dir, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".replaced-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(dir) // if it is empty
+
+	// With a link, path always has a file. If the program is killed before the WAL has moved,
+	// files.checkPair refuses the pair.
+	old := filepath.Join(dir, filepath.Base(path))
+	if files.db.info.Size() > 0 && os.Link(path, old) != nil {
+		if err := rename(path, old); err != nil {
+			return err
+		}
+	}
+	if err := rename(copied, path); err != nil {
+		return err
+	}
+	for _, suffix := range []string{"-journal", "-wal", "-shm"} {
+		if err := rename(path+suffix, old+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return cmp.Or(syncDir(dir), syncDir(filepath.Dir(path)))
+}
+
+// copyBeside copies a store to a temporary file beside path, and returns the name of that file.
+func copyBeside(ctx context.Context, from, path string) (string, error) {
+	source, err := connect(from, "ro")
+	if err != nil {
+		return "", err
+	}
+	defer source.close()
+	if format, _, err := source.format(); err != nil || format == 0 {
+		return "", cmp.Or(err, errors.New("the file is empty"))
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-")
+	if err != nil {
+		return "", err
+	}
+	// SQLite's backup API starts again after each commit, so it never ends in a busy store.
+	_, err = source.ExecContext(ctx, "VACUUM INTO ?", f.Name())
+	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+		os.Remove(f.Name())
+		os.Remove(f.Name() + "-journal")
+		return "", err
+	}
+	return f.Name(), nil
+}
+
+// rename renames a file so that the new name survives a power cut.
+func rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(to))
+}
+
+func syncDir(path string) error {
+	if runtime.GOOS == "windows" { // which cannot do it
+		return nil
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}

@@ -1,0 +1,147 @@
+package durable
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// Opening a queue destroys nothing, because its retention or the wall clock may be wrong. Messages
+// that look expired stay in the file until the queue has been open for keepExpired, over all starts.
+const (
+	keepExpired = 24 * time.Hour
+	uptimeStep  = time.Hour
+)
+
+// A keptMessage was found expired when its queue was opened. The memsqs queue does not have it.
+type keptMessage struct {
+	number, bodyID int64
+	until          time.Duration // an uptime of the queue
+}
+
+// A keeper has the kept messages of an open queue. Store.mu guards it.
+type keeper struct {
+	clock    memsqs.Clock
+	messages []keptMessage // sorted by until
+	since    time.Time     // the uptime of the queue is counted up to here
+}
+
+type systemClock struct{}
+
+func (systemClock) Now() time.Time                                   { return time.Now() }
+func (systemClock) AfterFunc(d time.Duration, f func()) memsqs.Timer { return time.AfterFunc(d, f) }
+
+// ageAt returns the time on the clock of a queue that is opened at now, and its new zeroAt.
+//
+// The pause since the latest change counts, but the queue's clock never goes back. If the wall
+// clock has gone back, zeroAt remembers how the two clocks stood before. So when a later start finds
+// the wall clock corrected, the correction does not count as a pause.
+func (q *queue) ageAt(now time.Time) (age time.Duration, zeroAt int64) {
+	last := q.latest
+	if last.Counter == 0 { // no change yet
+		return 0, 0
+	}
+	pause := now.Round(0).Sub(last.Time)
+	if pause < 0 {
+		return last.Age, cmp.Or(last.Time.Add(-last.Age).UnixNano(), -1) // 0 would mean none
+	}
+	if corrected := now.Sub(time.Unix(0, q.zeroAt)); q.zeroAt != 0 && corrected >= last.Age {
+		return min(corrected, last.Age+pause), 0
+	}
+	return last.Age + pause, q.zeroAt
+}
+
+// alive reports whether m has not expired. A start with a wrong wall clock can have pushed the
+// queue's clock ahead for good. So m only expires if both clocks agree. If only the wall clock
+// finds it alive, its times move forward on the queue's clock.
+func (l *loader) alive(m *message) bool {
+	p := &m.Position
+	if p.Number == 0 { // arriving; only a standard dead letter brings its age along (rule 15.6)
+		return l.fifo || m.DeadLetterSource == "" || l.now.Sub(m.SentAt) < l.retention
+	}
+	if l.age-p.Stored >= l.retention {
+		age := l.now.Sub(m.storedAt)
+		if age >= l.retention {
+			return false
+		}
+		shift := l.age - max(0, age) - p.Stored
+		p.Stored, p.Due, p.Received = p.Stored+shift, p.Due+shift, p.Received+shift
+		if p.Received > l.age && m.ReceiveCount > 0 || age < 0 { // in the future, so one of the clocks is wrong
+			p.Due, p.Received = min(p.Due, l.age), min(p.Received, l.age)
+		}
+	}
+	if l.fifo { // which needs its messages in the order of their times
+		p.Stored = max(p.Stored, l.lastStored)
+		l.lastStored = p.Stored
+	}
+	return true
+}
+
+// keep gives an open queue its kept messages.
+func (s *Store) keep(q *queue, k *keeper) {
+	slices.SortStableFunc(k.messages, func(a, b keptMessage) int { return cmp.Compare(a.until, b.until) })
+	s.mu.Lock()
+	q.keeper = k
+	s.mu.Unlock()
+	s.countUptime(q, k, 0)
+}
+
+// countUptime adds to the uptime of q, and deletes the kept messages whose time is over. It calls
+// itself again while there are more.
+func (s *Store) countUptime(q *queue, k *keeper, passed time.Duration) {
+	now := k.clock.Now()
+	for more := true; more; passed = 0 {
+		s.mu.Lock()
+		if s.closed || s.queues[q.name] != q || q.keeper != k || len(k.messages) == 0 {
+			s.mu.Unlock()
+			return
+		}
+		q.uptime, k.since = q.uptime+passed, now
+		for len(k.messages) > 0 && k.messages[0].until <= q.uptime && !s.next.full() {
+			s.deleteKept(q, k.messages[0])
+			k.messages = k.messages[1:]
+		}
+		more = len(k.messages) > 0 && k.messages[0].until <= q.uptime
+		s.markChanged(q)
+		s.mu.Unlock()
+		if s.flush() != nil {
+			return
+		}
+	}
+	k.clock.AfterFunc(uptimeStep, func() { s.countUptime(q, k, uptimeStep) })
+}
+
+// stopKeeping counts the rest of the uptime of q. s.mu must be held.
+func (s *Store) stopKeeping(q *queue) {
+	if k := q.keeper; k != nil && len(k.messages) > 0 {
+		q.uptime += min(max(0, k.clock.Now().Sub(k.since)), uptimeStep)
+		s.markChanged(q)
+	}
+	q.keeper = nil
+}
+
+// deleteKept deletes a kept message. s.mu must be held.
+func (s *Store) deleteKept(q *queue, m keptMessage) {
+	k := rowKey{q.id, m.number}
+	delete(s.next.rows, k)
+	s.next.deleted = append(s.next.deleted, deletedRow{k, true})
+	s.next.oldBodies = append(s.next.oldBodies, m.bodyID)
+	s.next.tidy = true
+	q.messages--
+	q.expired--
+}
+
+// purgeKept forgets the kept messages of a queue that is purged. s.mu must be held.
+func (s *Store) purgeKept(q *queue) {
+	if q.keeper == nil {
+		return
+	}
+	for _, m := range q.keeper.messages {
+		if m.number < 0 { // which a clearing leaves
+			s.deleteKept(q, m)
+		}
+	}
+	q.keeper, q.expired = nil, 0
+}

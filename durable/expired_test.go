@@ -1,0 +1,119 @@
+package durable
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+const day = 24 * time.Hour
+
+// runAt opens a queue on a manual clock, calls f, and closes the store.
+func runAt(t *testing.T, path string, now time.Time, cfg memsqs.Config, f func(*Store, memsqs.AnyQueue, *memsqs.ManualClock)) (log string) {
+	t.Helper()
+	var l logBuffer
+	s, clock := openStore(t, path, Options{noSync: true, Logger: l.logger()}), memsqs.NewManualClock(now)
+	cfg.Clock = clock
+	f(s, openIn(t, s, cfg), clock)
+	requireNoOrphans(t, s)
+	require.NoError(t, s.Close())
+	return l.String()
+}
+
+// Starts with a wrong clock or retention lose nothing, not even the messages that they send.
+func TestWrongStart(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range 20 {
+		path, now := newPath(t), []time.Time{sampleTime, time.Unix(0, 0)}[i/2%2]
+		var sent []string
+		var starts []time.Duration
+		for start := range 9 {
+			cfg, offset := memsqs.Config{Name: []string{"orders", "jobs.fifo"}[i%2]}, time.Duration(0)
+			if start%2 == 1 {
+				offset = []time.Duration{365 * day, -365 * day, 94 * time.Hour, -3 * day, 0}[random.IntN(5)]
+				if offset == 0 {
+					cfg.Retention = time.Minute
+				}
+			}
+			starts = append(starts, offset)
+			runAt(t, path, now.Add(offset), cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+				if start%2 == 0 && q.FIFO() {
+					require.Equal(t, sent, bodies(receive(t, q)), "%v", starts)
+				} else if start%2 == 0 {
+					require.ElementsMatch(t, sent, bodies(receive(t, q)), "%v", starts)
+				}
+				if start == 0 || random.IntN(4) > 0 {
+					in := memsqs.SendInput{Body: fmt.Sprint(start), GroupID: "g"}
+					if q.FIFO() {
+						in.DeduplicationID = in.Body
+					}
+					_, err := q.Send(t.Context(), in)
+					require.NoError(t, err)
+					sent = append(sent, in.Body)
+				}
+			})
+			now = now.Add(time.Hour)
+		}
+	}
+}
+
+// Expired messages stay until their queue has been open for a day, over all starts, or is purged.
+func TestExpiredMessagesAreKeptForADay(t *testing.T) {
+	path, cfg := newPath(t), memsqs.Config{Name: "orders"}
+	runAt(t, path, sampleTime, cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) { send(t, q, "a", long("b")) })
+	log := runAt(t, path, sampleTime.Add(5*day), cfg, func(s *Store, q memsqs.AnyQueue, clock *memsqs.ManualClock) {
+		require.Empty(t, receive(t, q))
+		require.EqualValues(t, 2, q.Stats().Expired)
+		clock.Advance(22*time.Hour + 30*time.Minute)
+	})
+	require.Contains(t, log, "queue=orders messages=2")
+	for name, test := range map[string]struct {
+		open  time.Duration
+		purge bool
+		left  int
+	}{"less": {time.Hour, false, 2}, "a day": {2 * time.Hour, false, 0}, "purge": {0, true, 0}} {
+		path := crash(t, path)
+		runAt(t, path, sampleTime.Add(8*day), cfg, func(s *Store, q memsqs.AnyQueue, clock *memsqs.ManualClock) {
+			if clock.Advance(test.open); test.purge {
+				require.NoError(t, q.Purge(t.Context()))
+			}
+			require.Equal(t, []QueueInfo{{Name: "orders", Open: true, Expired: test.left}}, s.Queues(), name)
+		})
+		runAt(t, path, sampleTime.Add(9*day), memsqs.Config{Name: "orders", Retention: 14 * day}, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+			require.Len(t, receive(t, q), test.left, name)
+		})
+	}
+}
+
+// A message on its way to a dead-letter queue is kept too.
+func TestWrongClockDuringMove(t *testing.T) {
+	for _, purge := range []bool{false, true} {
+		path, cfg := crash(t, "testdata/format1/killed.db"), memsqs.Config{Name: "dead"}
+		runAt(t, path, sampleTime.Add(365*day), cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+			require.Zero(t, q.Stats().Messages)
+			if purge {
+				require.NoError(t, q.Purge(t.Context()))
+			}
+		})
+		runAt(t, path, sampleTime.Add(time.Hour), cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+			require.EqualValues(t, 2*bit(!purge), q.Stats().Messages)
+			require.Equal(t, defaultRetention, q.Config().Retention)
+		})
+	}
+}
+
+func TestExpiredMessageKeepsItsDeduplicationID(t *testing.T) {
+	path, cfg := newPath(t), memsqs.Config{Name: "jobs.fifo", Retention: time.Minute}
+	for i := range 2 {
+		runAt(t, path, sampleTime.Add(time.Duration(i)*2*time.Minute), cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+			_, err := q.Send(t.Context(), memsqs.SendInput{Body: "a", GroupID: "g", DeduplicationID: "1"})
+			require.NoError(t, err)
+			require.EqualValues(t, i, q.Stats().Deduplicated)
+		})
+	}
+}

@@ -1,0 +1,23 @@
+//go:build unix && !linux
+
+package durable
+
+import "golang.org/x/sys/unix"
+
+// These systems only have locks that belong to the process. If it loses them and another process
+// deletes the WAL, files.check stops the store.
+
+func (f *files) lockOwner() error {
+	err := unix.FcntlFlock(f.db.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Start: ownerByte, Len: 1})
+	if err == unix.EAGAIN || err == unix.EACCES {
+		return ErrInUse
+	}
+	return err
+}
+
+// lockShared locks again, because SQLite unlocks the whole file before it starts a WAL.
+func (f *files) lockShared() error { return f.lockOwner() }
+
+func (f *files) unlockOwner()        {}
+func (f *files) unlockShared()       {}
+func (f *watchedFile) inPlace() bool { return f.sameFile() }

@@ -1,0 +1,22 @@
+package durable
+
+import "golang.org/x/sys/windows"
+
+// On Windows, locks belong to their handle, and nobody can remove a file that is open.
+
+func (f *files) lockOwner() error {
+	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
+	err := windows.LockFileEx(windows.Handle(f.db.Fd()), flags, 0, 1, 0, &windows.Overlapped{Offset: ownerByte})
+	if err == windows.ERROR_LOCK_VIOLATION {
+		return ErrInUse
+	}
+	return err
+}
+
+func (f *files) unlockOwner() {
+	windows.UnlockFileEx(windows.Handle(f.db.Fd()), 0, 1, 0, &windows.Overlapped{Offset: ownerByte})
+}
+
+func (f *files) lockShared() error   { return nil }
+func (f *files) unlockShared()       {}
+func (f *watchedFile) inPlace() bool { return f.sameFile() }

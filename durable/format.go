@@ -1,0 +1,291 @@
+package durable
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"hash/crc32"
+	"math"
+	"time"
+	"unsafe"
+
+	"github.com/memsqs/memsqs"
+)
+
+// applicationID marks the files of this package. schemaVersion is the number of the format. A new
+// format needs a migration, and files in testdata.
+const (
+	applicationID = 0x6d737173 // "msqs"
+	schemaVersion = 2
+)
+
+// maxInline is the size up to which a body, or the attributes with the trace header, are in the
+// row of their message. Each receive writes that row again, so longer ones have rows of their own.
+const maxInline = 256
+
+// All times are in nanoseconds: "..._at" since 1970, the others on the clock of the queue. SQLite
+// has no checksums, so each row has its own.
+const schema = `
+CREATE VIEW format AS SELECT 2 AS version;
+CREATE TABLE queues (
+	id          INTEGER PRIMARY KEY,
+	name        TEXT NOT NULL,
+	kind        TEXT NOT NULL,
+	key_1       INTEGER NOT NULL,
+	key_2       INTEGER NOT NULL,
+	changed_at  INTEGER NOT NULL,
+	clock       INTEGER NOT NULL,
+	last_number INTEGER NOT NULL,
+	last_body   INTEGER NOT NULL,
+	zero_at     INTEGER NOT NULL, -- when clock was 0, as seen before the wall clock went back; or 0
+	uptime      INTEGER NOT NULL, -- how long the queue has been open with expired messages
+	running     INTEGER NOT NULL, -- 0 after a clean end
+	expired     INTEGER NOT NULL, -- how many messages have a kept_until
+	checksum    INTEGER NOT NULL,
+	messages    INTEGER NOT NULL  -- how many there are in the table messages; not in the checksum
+);
+CREATE TABLE metadata (
+	queue    INTEGER PRIMARY KEY,
+	text     TEXT NOT NULL,
+	checksum INTEGER NOT NULL
+);
+CREATE TABLE messages (
+	queue              INTEGER NOT NULL,
+	number             INTEGER NOT NULL,
+	id                 TEXT NOT NULL,
+	body               TEXT NOT NULL,    -- empty if it is in the table bodies
+	body_id            INTEGER NOT NULL, -- in that table, or 0
+	body_size          INTEGER NOT NULL,
+	body_checksum      INTEGER NOT NULL,
+	attributes         TEXT,             -- NULL if they are in the table attributes
+	trace_header       TEXT,             -- likewise
+	group_id           TEXT NOT NULL,
+	deduplication_id   TEXT NOT NULL,
+	dead_letter_source TEXT NOT NULL,
+	sent_at            INTEGER NOT NULL,
+	stored_at          INTEGER NOT NULL, -- the start of its retention
+	earlier_receives   INTEGER NOT NULL,
+	checksum           INTEGER NOT NULL, -- of the columns above, which never change
+	stored             INTEGER NOT NULL,
+	due                INTEGER NOT NULL,
+	due_number         INTEGER NOT NULL,
+	receives           INTEGER NOT NULL,
+	first_received_at  INTEGER NOT NULL,
+	received           INTEGER NOT NULL,
+	failure            TEXT NOT NULL,
+	max_attempts       INTEGER NOT NULL,
+	retrying           INTEGER NOT NULL,
+	interrupted        INTEGER NOT NULL,
+	kept_until         INTEGER NOT NULL, -- an uptime, if the message was found expired; or 0
+	state_checksum     INTEGER NOT NULL, -- of the columns from stored on
+	PRIMARY KEY (queue, number)
+);
+CREATE TABLE bodies (
+	id   INTEGER PRIMARY KEY,
+	body TEXT NOT NULL
+);
+CREATE TABLE purged_bodies (
+	id INTEGER PRIMARY KEY -- of a body that is still to be deleted
+);
+CREATE TABLE attributes (
+	queue        INTEGER NOT NULL,
+	number       INTEGER NOT NULL,
+	attributes   TEXT NOT NULL,
+	trace_header TEXT NOT NULL,
+	PRIMARY KEY (queue, number)
+);
+CREATE TABLE removed (
+	queue            INTEGER NOT NULL,
+	stored           INTEGER NOT NULL,
+	number           INTEGER NOT NULL,
+	id               TEXT NOT NULL,
+	group_id         TEXT NOT NULL,
+	deduplication_id TEXT NOT NULL,
+	checksum         INTEGER NOT NULL,
+	PRIMARY KEY (queue, stored, number)
+) WITHOUT ROWID;
+CREATE TABLE damaged AS SELECT * FROM messages;
+CREATE VIEW backlog AS
+SELECT
+	q.name AS queue,
+	CASE
+		WHEN kept_until > 0 THEN 'expired'
+		WHEN m.number < 0 THEN 'arriving'
+		WHEN due - clock + changed_at <= (julianday('now') - 2440587.5) * 86400e9 + 1e6 THEN 'visible'
+		WHEN receives = 0 THEN 'delayed'
+		ELSE 'in flight'
+	END AS state,
+	coalesce(b.body, m.body) AS body, coalesce(m.attributes, a.attributes) AS attributes, group_id, receives,
+	strftime('%Y-%m-%d %H:%M:%f', sent_at / 1e9, 'unixepoch') AS sent_at,
+	strftime('%Y-%m-%d %H:%M:%f', (due - clock + changed_at) / 1e9, 'unixepoch') AS visible_at,
+	dead_letter_source, m.id
+FROM messages m JOIN queues q ON q.id = m.queue
+LEFT JOIN attributes a ON a.queue = m.queue AND a.number = m.number
+LEFT JOIN bodies b ON b.id = m.body_id
+ORDER BY q.name, m.number;
+`
+
+// The columns of the table messages, with the attributes wherever they are.
+const (
+	selectMessages = `SELECT queue, number, id, body, body_id, body_size, body_checksum,
+		coalesce(m.attributes, a.attributes), coalesce(m.trace_header, a.trace_header),
+		group_id, deduplication_id, dead_letter_source, sent_at, stored_at, earlier_receives, checksum, ` + stateColumns
+	stateColumns = `stored, due, due_number, receives, first_received_at, received,
+		failure, max_attempts, retrying, interrupted, kept_until, state_checksum`
+	fromMessages = " FROM messages m LEFT JOIN attributes a USING (queue, number) "
+
+	attributesColumn = 7 // and then trace_header
+	firstStateColumn = 16
+	messageColumns   = 28
+)
+
+// A message is a row of the table messages.
+type message struct {
+	memsqs.Record
+	storedAt  time.Time     // Position.Stored on the wall clock
+	keptUntil time.Duration // see keptMessage
+}
+
+// columns returns all columns of m.
+func (m *message) columns(k rowKey) columns {
+	attributes := ""
+	if len(m.Attributes) > 0 {
+		text, _ := json.Marshal(m.Attributes)
+		attributes = string(text)
+	}
+	var id, size, sum int64
+	if b := bodyOf(&m.Record); b != nil {
+		id, size, sum = b.id, int64(b.size), int64(b.checksum)
+	}
+	c := append(make(columns, 0, messageColumns), k.queue, k.number, m.ID, m.Body, id, size, sum,
+		attributes, m.TraceHeader, m.GroupID, m.DeduplicationID, m.DeadLetterSource,
+		unixNano(m.SentAt), unixNano(m.storedAt), int64(m.Position.EarlierReceives))
+	return m.appendState(c.withChecksum())
+}
+
+// appendState appends the columns that can change.
+func (m *message) appendState(c columns) columns {
+	p, first := &m.Position, len(c)
+	c = append(c, int64(p.Stored), int64(p.Due), int64(p.DueNumber), int64(m.ReceiveCount),
+		unixNano(m.FirstReceivedAt), int64(p.Received), m.Failure.Error, int64(m.Failure.MaxAttempts),
+		bit(m.Retrying), bit(m.Interrupted), int64(m.keptUntil))
+	return append(c, c[first:].checksum())
+}
+
+// readMessage is the reverse of message.columns.
+func readMessage(c columns) (k rowKey, m message, intact bool) {
+	intact = c[:firstStateColumn].intact() && c[firstStateColumn:messageColumns].intact()
+	k = rowKey{c.number(), c.number()}
+	p := &m.Position
+	p.Number, m.ID, m.Body = uint64(max(0, k.number)), c.text(), c.text()
+	if id, size, sum := c.number(), c.number(), c.number(); id != 0 {
+		m.StoredBody = &body{id: id, size: int32(size), checksum: uint32(sum), inFile: true}
+	}
+	m.Attributes, m.TraceHeader = c.attributes(), c.text()
+	m.GroupID, m.DeduplicationID, m.DeadLetterSource = c.text(), c.text(), c.text()
+	m.SentAt, m.storedAt, p.EarlierReceives, _ = c.time(), c.time(), int(c.number()), c.number()
+	p.Stored, p.Due, p.DueNumber = c.duration(), c.duration(), uint64(c.number())
+	m.ReceiveCount, m.FirstReceivedAt, p.Received = int(c.number()), c.time(), c.duration()
+	m.Failure = memsqs.Failure{Error: c.text(), MaxAttempts: int(c.number())}
+	m.Retrying, m.Interrupted, m.keptUntil = c.number() != 0, c.number() != 0, c.duration()
+	return k, m, intact
+}
+
+// attributesSize returns the size of the attributes and the trace header.
+func attributesSize(r *memsqs.Record) int {
+	size := len(r.TraceHeader)
+	for name, a := range r.Attributes {
+		size += len(name) + len(a.DataType) + len(a.StringValue) + len(a.BinaryValue)
+	}
+	return size
+}
+
+// columns returns the row of q in the table queues.
+func (q *queue) columns() columns {
+	c := append(make(columns, 0, 15), q.id, q.name, q.kind, int64(q.key[0]), int64(q.key[1]),
+		unixNano(q.latest.Time), int64(q.latest.Age), int64(q.latest.Counter), q.lastBody,
+		q.zeroAt, int64(q.uptime), bit(q.running), q.expired)
+	return append(c.withChecksum(), q.messages)
+}
+
+// readQueue is the reverse of queue.columns.
+func readQueue(c columns) (q *queue, intact bool) {
+	intact = c[:len(c)-1].intact()
+	q = &queue{
+		id: c.number(), name: c.text(), kind: c.text(), key: [2]uint64{uint64(c.number()), uint64(c.number())},
+		latest:   memsqs.Mark{Time: c.time(), Age: c.duration(), Counter: uint64(c.number())},
+		lastBody: c.number(), zeroAt: c.number(), uptime: c.duration(), running: c.number() != 0, expired: c.number(),
+		lastArrival: math.MinInt64,
+	}
+	_, q.messages = c.number(), c.number()
+	return q, intact
+}
+
+// columns are the values of a row. In a damaged row, they can have any type.
+type columns []any
+
+// next takes the first column. It is the zero value if the column has the wrong type.
+func next[T int64 | string](c *columns) (value T) {
+	if len(*c) > 0 {
+		value, _ = (*c)[0].(T)
+		*c = (*c)[1:]
+	}
+	return value
+}
+
+func (c *columns) text() string            { return next[string](c) }
+func (c *columns) number() int64           { return next[int64](c) }
+func (c *columns) duration() time.Duration { return time.Duration(c.number()) }
+func (c *columns) time() time.Time         { return time.Unix(0, c.number()) }
+
+func (c *columns) attributes() map[string]memsqs.Attribute {
+	text := c.text()
+	if text == "" {
+		return nil
+	}
+	var attributes map[string]memsqs.Attribute
+	json.Unmarshal([]byte(text), &attributes) // only fails in a damaged row
+	return attributes
+}
+
+func (c columns) withChecksum() columns { return append(c, c.checksum()) }
+
+// intact reports whether the last column is the checksum of the others.
+func (c columns) intact() bool {
+	last := len(c) - 1
+	sum, ok := c[last].(int64)
+	return ok && sum == c[:last].checksum()
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (c columns) checksum() int64 {
+	data := make([]byte, 0, 16*len(c))
+	for _, value := range c {
+		switch value := value.(type) {
+		case int64:
+			data = binary.BigEndian.AppendUint64(append(data, 0), uint64(value))
+		case string:
+			data = append(binary.BigEndian.AppendUint64(append(data, 1), uint64(len(value))), value...)
+		}
+	}
+	return int64(crc32.Checksum(data, castagnoli))
+}
+
+func bodyChecksum(text string) uint32 {
+	return crc32.Checksum(unsafe.Slice(unsafe.StringData(text), len(text)), castagnoli) // without a copy
+}
+
+// unixNano returns 0 for the zero Time.
+func unixNano(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
+}
+
+func bit(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,316 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	sqlite3 "modernc.org/sqlite/lib"
+
+	"github.com/memsqs/memsqs"
+)
+
+// checkQueues checks the pages of the table queues. Nothing else would show that a queue is
+// missing. The table messages is too large for this check.
+func (d *database) checkQueues() error {
+	row, err := d.row("PRAGMA integrity_check(queues)")
+	if result := row.text(); err == nil && result != "ok" {
+		return fmt.Errorf("the table queues is damaged: %s", result)
+	}
+	return err
+}
+
+// loadQueues reads the queues of a new store, without their messages.
+func (s *Store) loadQueues() error {
+	d := s.db
+	if err := d.checkQueues(); err != nil {
+		return err
+	}
+	rows, err := d.rows(`SELECT metadata.queue, text, metadata.checksum, n, queues.* FROM queues
+		LEFT JOIN metadata ON metadata.queue = id
+		LEFT JOIN (SELECT queue, count(*) AS n FROM damaged GROUP BY queue) d ON d.queue = id`)
+	if err != nil {
+		return err
+	}
+	// A new queue must not inherit the rows of a lost one.
+	if s.lastID, err = d.number("SELECT max(queue) FROM messages"); err != nil {
+		return err
+	}
+	lastBody, err := d.number("SELECT max(id) FROM bodies")
+	if err != nil {
+		return err
+	}
+	var repaired []*queue
+	for _, c := range rows {
+		q, intact := readQueue(c[4:])
+		if !intact || !c[:3].intact() {
+			if err := s.damage(q.name, "its row or its metadata"); err != nil {
+				return err
+			}
+			repaired = append(repaired, q)
+		}
+		if !intact {
+			if err := d.repair(q); err != nil {
+				return err
+			}
+		}
+		_, q.metadata, _, q.damaged = c.number(), c.text(), c.number(), c.number()
+		s.queues[q.name] = q
+		s.lastID, lastBody = max(s.lastID, q.id), max(lastBody, q.lastBody)
+	}
+	s.bodies.lastID.Store(lastBody)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, q := range repaired {
+		q.newMetadata = true
+		s.markChanged(q)
+	}
+	s.tidyLater()
+	return nil
+}
+
+// repair sets the clock and the counter of a damaged queue from its messages.
+func (d *database) repair(q *queue) error {
+	c, err := d.row(`SELECT max(stored_at), max(stored), max(max(number, due_number)), max(body_id), count(*)
+		FROM messages WHERE queue = ?`, q.id)
+	q.latest = memsqs.Mark{Time: c.time(), Age: c.duration(), Counter: uint64(c.number())}
+	q.lastBody, q.messages, q.zeroAt, q.uptime = c.number(), c.number(), 0, 0
+	if q.kind != kindStandard && q.kind != kindFIFO {
+		q.kind = ""
+	}
+	return err
+}
+
+// damage returns an error that says that a part of a queue is damaged. With SetAsideDamaged, it
+// logs that instead.
+func (s *Store) damage(queue, part string) error {
+	if !s.opts.SetAsideDamaged {
+		return fmt.Errorf("queue %q: %s is %w; to go on with the rest, set Options.SetAsideDamaged", queue, part, ErrDamaged)
+	}
+	s.logger().Error("durable: a part of a queue is damaged", "queue", queue, "part", part)
+	return nil
+}
+
+// A loader loads the messages of a queue, and changes the rows that a restart changes.
+type loader struct {
+	store  *Store
+	queue  *queue
+	before queue // a copy
+
+	fifo      bool
+	release   bool // make messages in flight visible
+	retention time.Duration
+	now       time.Time
+	age       time.Duration // now, on the queue's clock
+	zeroAt    int64
+
+	lastStored time.Duration
+	kept       *keeper
+	returned   int // messages that an earlier start has found expired
+	err        error
+}
+
+// defaultRetention is that of a memsqs.Config.
+const defaultRetention = 4 * 24 * time.Hour
+
+// newLoader returns a loader for q. s.mu must be held.
+func (s *Store) newLoader(q *queue, cfg *memsqs.Config, kind string) *loader {
+	l := &loader{
+		store: s, queue: q, before: *q, fifo: kind == kindFIFO, release: !s.opts.KeepInFlight && q.open == nil,
+		retention: cmp.Or(cfg.Retention, defaultRetention), lastStored: math.MinInt64, kept: &keeper{clock: cfg.Clock},
+	}
+	if cfg.Clock == nil {
+		l.kept.clock = systemClock{}
+	}
+	l.now = l.kept.clock.Now().Round(0)
+	l.age, l.zeroAt = q.ageAt(l.now)
+	q.arriving = make(map[string]int64)
+	return l
+}
+
+func (l *loader) snapshot() *memsqs.Snapshot {
+	s := &memsqs.Snapshot{
+		Key:   l.before.key,
+		Mark:  memsqs.Mark{Time: l.now, Age: l.age, Counter: l.before.latest.Counter},
+		Queue: l.store.opened, StoreBody: l.store.bodies.newBody,
+	}
+	s.Removed = func(yield func(memsqs.Record) bool) { l.err = cmp.Or(l.err, l.removed(yield)) }
+	s.Messages = func(yield func(memsqs.Record) bool) {
+		l.err = cmp.Or(l.err, l.messages(yield))
+		s.Expired = len(l.kept.messages)
+	}
+	return s
+}
+
+// loadRows is how many rows a loader reads at a time. In between, other queues can read bodies.
+const loadRows = 256
+
+func (l *loader) messages(yield func(memsqs.Record) bool) error {
+	s, q := l.store, &l.before
+	found, last := int64(0), int64(math.MinInt64)
+	for more := true; more; {
+		const query = selectMessages + ", (SELECT body FROM bodies WHERE ? AND id = body_id)" + fromMessages +
+			"WHERE queue = ? AND number > ? ORDER BY number LIMIT ?"
+		rows, err := s.db.read(query, s.opts.BodyCache == 0, q.id, last, loadRows)
+		if hasCode(err, sqlite3.SQLITE_CORRUPT) { // perhaps only one body
+			rows, err = s.db.read(query, false, q.id, last, loadRows)
+		}
+		if err != nil {
+			return fmt.Errorf("queue %q: %w", q.name, err)
+		}
+		for _, c := range rows {
+			k, m, intact := readMessage(c)
+			if k.number <= last {
+				return fmt.Errorf("queue %q: the index of the table messages is damaged", q.name)
+			}
+			found, last = found+1, k.number
+			if intact {
+				if intact, err = l.loadBody(bodyOf(&m.Record), c[messageColumns:]); err != nil {
+					return err
+				}
+			}
+			if !intact && !s.opts.SetAsideDamaged {
+				return s.damage(q.name, fmt.Sprintf("message %q", m.ID))
+			}
+			if l.restart(k, &m, intact) && !yield(m.Record) {
+				return nil
+			}
+		}
+		if err := s.syncIfFull(context.Background()); err != nil {
+			return err
+		}
+		more = len(rows) == loadRows
+	}
+	if found != q.messages {
+		if err := s.damage(q.name, fmt.Sprintf("the table messages, with %d of %d messages,", found, q.messages)); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		l.queue.messages += found - q.messages
+		s.markChanged(l.queue)
+	}
+	return nil
+}
+
+// loadBody gives b its text from a column, unless b is nil or stays in the file.
+func (l *loader) loadBody(b *body, c columns) (intact bool, err error) {
+	if b == nil {
+		return true, nil
+	}
+	if b.cache = &l.store.bodies; b.cache.limit > 0 {
+		return true, nil
+	}
+	if b.text = c.text(); b.text == "" {
+		b.text, err = l.store.db.readBody(b.id)
+	}
+	return b.matches(b.text), err
+}
+
+// restart does to a message what a restart does. It reports whether the queue gets the message.
+func (l *loader) restart(k rowKey, m *message, intact bool) bool {
+	s, q := l.store, l.queue
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k.number < 0 {
+		q.lastArrival = max(q.lastArrival, k.number)
+	}
+	if !intact {
+		s.setAside(q, k, m.ID)
+		return false
+	}
+	position, keptUntil := m.Position, m.keptUntil
+	if end := l.before.latest.Age; l.release && k.number > 0 && m.ReceiveCount > 0 && !m.Retrying && position.Due > end {
+		m.Position.Due, m.Interrupted = end, m.Interrupted || l.before.running
+	}
+	alive := l.alive(m)
+	if alive {
+		l.returned += int(bit(keptUntil != 0))
+		m.keptUntil = 0
+		if k.number < 0 {
+			q.arriving[m.ID] = k.number
+		}
+	} else {
+		m.keptUntil = cmp.Or(keptUntil, q.uptime+keepExpired)
+		kept := keptMessage{number: k.number, until: m.keptUntil}
+		if b := bodyOf(&m.Record); b != nil {
+			kept.bodyID = b.id
+		}
+		l.kept.messages = append(l.kept.messages, kept)
+	}
+	if m.Position.Stored != position.Stored { // the file's clock must not be behind its messages
+		q.latest.Time, q.latest.Age = l.now, l.age
+	}
+	if storedAt := l.now.Add(m.Position.Stored - l.age); alive && k.number > 0 && storedAt.Sub(m.storedAt) > time.Hour {
+		// The wall clock was behind when m was stored. Correct that for the next start.
+		s.next.remove(k, &m.Record)
+		s.next.insert(k, &m.Record, storedAt)
+		s.markChanged(q)
+	} else if m.Position != position || m.keptUntil != keptUntil {
+		s.next.put(k, &m.Record).keptUntil = m.keptUntil
+		s.markChanged(q)
+	}
+	return alive
+}
+
+func (l *loader) removed(yield func(memsqs.Record) bool) error {
+	s, q := l.store, &l.before
+	since := int64(l.age - rememberFor)
+	record := func(c columns) (r memsqs.Record) {
+		r.Position.Stored, r.Position.Number = c.duration(), uint64(c.number())
+		r.ID, r.GroupID, r.DeduplicationID = c.text(), c.text(), c.text()
+		return r
+	}
+	rows, err := s.db.read("SELECT * FROM removed WHERE queue = ? AND stored > ? ORDER BY stored, number", q.id, since)
+	if err != nil {
+		return err
+	}
+	for _, c := range rows {
+		r := record(c[1:])
+		if !c.intact() {
+			if err := s.damage(q.name, fmt.Sprintf("removed message %q", r.ID)); err != nil {
+				return err
+			}
+			s.mu.Lock()
+			s.next.forgotten = append(s.next.forgotten, c[:3])
+			s.markChanged(l.queue)
+			s.mu.Unlock()
+		} else if !yield(r) {
+			return nil
+		}
+	}
+	if l.retention >= rememberFor {
+		return nil
+	}
+	// The deduplication ids of expired messages are still taken.
+	rows, err = s.db.read(`SELECT stored, number, id, group_id, deduplication_id FROM messages
+		WHERE queue = ? AND number > 0 AND stored > ? AND stored <= ?`, q.id, since, int64(l.age-l.retention))
+	for _, c := range rows {
+		if !yield(record(c)) {
+			break
+		}
+	}
+	return err
+}
+
+// finish makes opened the open queue, and writes what the loader has changed.
+func (l *loader) finish(opened memsqs.AnyQueue, kind string) error {
+	s, q, expired := l.store, l.queue, len(l.kept.messages)
+	s.mu.Lock()
+	q.kind, q.open, q.expired, q.zeroAt = kind, opened, int64(expired), cmp.Or(l.zeroAt, q.zeroAt)
+	if l.zeroAt == 0 && q.zeroAt != 0 { // only together with the corrected time
+		q.zeroAt, q.latest.Time, q.latest.Age = 0, l.now, max(l.age, q.latest.Age)
+	}
+	s.mu.Unlock()
+	if expired > 0 {
+		s.logger().Warn("durable: messages have expired; if the retention or the clock is wrong, correct it and restart within a day",
+			"queue", q.name, "messages", expired, "retention", l.retention, "now", l.now)
+	}
+	if l.returned > 0 {
+		s.logger().Info("durable: messages that an earlier start found expired are back", "queue", q.name, "messages", l.returned)
+	}
+	s.keep(q, l.kept)
+	return s.flush()
+}

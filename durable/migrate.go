@@ -1,0 +1,139 @@
+package durable
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// format returns the format of the file, or 0 if the file is empty. The header of a file that was
+// restored from a dump is not marked with the format, so its tables must show it.
+func (c *conn) format() (format int64, marked bool, err error) {
+	row, err := c.row(`SELECT application_id, user_version,
+		(SELECT count(*) FROM sqlite_schema),
+		(SELECT count(*) FROM pragma_table_info('queues') WHERE name IN ('key_1', 'key_2', 'last_number', 'checksum')),
+		(SELECT count(*) FROM sqlite_schema WHERE name = 'format')
+		FROM pragma_application_id, pragma_user_version`)
+	id, format, tables, ours, hasView := row.number(), row.number(), row.number(), row.number() == 4, row.number() == 1
+	switch {
+	case err != nil || tables == 0:
+		return 0, false, err
+	case id == applicationID && format > 0:
+		marked = true
+	case !ours:
+		return 0, false, errors.New("the file is a database of another program")
+	case hasView:
+		format, err = c.number("SELECT version FROM format")
+	default:
+		format = 1
+	}
+	if format > schemaVersion {
+		err = fmt.Errorf("the file has version %d; this program can read version %d", format, schemaVersion)
+	}
+	return format, marked, err
+}
+
+// upgrade gives the file the current format. It runs in one transaction, so a kill or a full disk
+// leaves the file in one format or the other.
+func (d *database) upgrade(format int64) error {
+	switch format {
+	case 0:
+		if err := d.exec(schema); err != nil {
+			return err
+		}
+	case 1:
+		if err := d.migrate1(); err != nil {
+			return fmt.Errorf("converting the file to format 2: %w", err)
+		}
+	}
+	return d.exec(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", applicationID, schemaVersion))
+}
+
+// migrate1 converts the tables of format 1. A damaged row keeps a wrong checksum.
+func (d *database) migrate1() error {
+	if err := d.checkQueues(); err != nil {
+		return err
+	}
+	// With legacy_alter_table, the views that an operator has added stay as they are.
+	if err := d.exec(`DROP VIEW IF EXISTS backlog; PRAGMA legacy_alter_table = 1;
+		ALTER TABLE queues RENAME TO queues_1;
+		ALTER TABLE messages RENAME TO messages_1;
+		ALTER TABLE removed RENAME TO removed_1;` + schema); err != nil {
+		return err
+	}
+	zeroAt := make(map[int64]time.Time) // when the clock of each queue was 0
+	if err := d.convert("queues_1", func(c columns) error {
+		intact := c[:len(c)-1].intact()
+		q := queue{
+			id: c.number(), name: c.text(), kind: c.text(), metadata: c.text(), key: [2]uint64{uint64(c.number()), uint64(c.number())},
+			latest: memsqs.Mark{Time: c.time(), Age: c.duration(), Counter: uint64(c.number())},
+		}
+		_, q.messages = c.number(), c.number()
+		zeroAt[q.id] = q.latest.Time.Add(-q.latest.Age)
+		if err := cmp.Or(d.exec(insertQueue, q.columns()...), d.putMetadata(q.id, q.metadata)); err != nil || intact {
+			return err
+		}
+		return d.exec("UPDATE queues SET checksum = -1 WHERE id = ?", q.id)
+	}); err != nil {
+		return err
+	}
+	var bodies cache
+	if err := d.convert("messages_1", func(old columns) error {
+		c, m := old, message{}
+		k, p := rowKey{c.number(), c.number()}, &m.Position
+		m.ID, m.Body, m.Attributes, m.TraceHeader = c.text(), c.text(), c.attributes(), c.text()
+		m.GroupID, m.DeduplicationID, m.DeadLetterSource = c.text(), c.text(), c.text()
+		m.SentAt, p.Stored, p.EarlierReceives = c.time(), c.duration(), int(c.number())
+		p.Due, p.DueNumber, m.ReceiveCount = c.duration(), uint64(c.number()), int(c.number())
+		m.FirstReceivedAt, p.Received = c.time(), c.duration()
+		if m.storedAt = m.SentAt; m.DeadLetterSource != "" && m.DeduplicationID != "" { // rule 15.6
+			m.storedAt = zeroAt[k.queue].Add(p.Stored)
+		}
+		if m.StoredBody = bodies.newBody(m.Body); m.StoredBody != nil {
+			m.Body = ""
+			if err := d.insertBody(bodyOf(&m.Record)); err != nil {
+				return err
+			}
+		}
+		if err := d.insert(k, &m); err != nil || old.intact() {
+			return err
+		}
+		return d.exec("UPDATE messages SET checksum = -1, attributes = ? WHERE queue = ? AND number = ?", old[4], k.queue, k.number)
+	}); err != nil {
+		return err
+	}
+	return d.convert("removed_1", func(old columns) error {
+		c := old[1:]
+		m := removedMessage{rowKey{c.number(), c.number()}, c.text(), c.text(), c.text(), c.duration()}
+		row := m.columns()
+		if !old.intact() {
+			row[len(row)-1] = -1
+		}
+		return d.exec(insertRemoved, row...)
+	})
+}
+
+// convert calls f for each row of a table, and drops the table. It deletes the rows on its way, so
+// that new rows take their pages.
+func (d *database) convert(table string, f func(columns) error) error {
+	for {
+		rows, err := d.rows("SELECT rowid, * FROM " + table + " ORDER BY rowid LIMIT 16")
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 {
+			return d.exec("DROP TABLE " + table)
+		}
+		for _, c := range rows {
+			if n, err := d.change("DELETE FROM "+table+" WHERE rowid = ?", c[0]); err != nil || n != 1 {
+				return cmp.Or(err, fmt.Errorf("the table %s is damaged", table))
+			}
+			if err := f(c[1:]); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,0 +1,292 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+// These tests run the recipes of docs/operations.md. The functions below are copies of its Go code.
+
+func openWhenFree(ctx context.Context, path string) (*Store, error) {
+	for {
+		store, err := Open(path, Options{BodyCache: 64 << 20})
+		if !errors.Is(err, ErrInUse) || ctx.Err() != nil {
+			return store, err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func moveMessages(ctx context.Context, store *Store, oldName string, to memsqs.AnyQueue) error {
+	old, err := store.Queue(memsqs.Config{Name: oldName, Retention: 14 * 24 * time.Hour})
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	_, err = old.Redrive(ctx, to, 0)
+	return err
+}
+
+func backUp(ctx context.Context, store *Store, dir string) error {
+	return store.Backup(ctx, filepath.Join(dir, time.Now().Format("backup-20060102-150405.db")))
+}
+
+func restoreAndOpen(ctx context.Context, backup, path string) (*Store, error) {
+	if err := Restore(ctx, backup, path); err != nil {
+		return nil, err
+	}
+	return Open(path, Options{})
+}
+
+// manual returns the page.
+func manual(t *testing.T) string {
+	if _, err := os.Stat("../go.work"); err != nil {
+		t.Skip("the module is outside of its repository")
+	}
+	text, err := os.ReadFile("../docs/operations.md")
+	require.NoError(t, err)
+	return string(text)
+}
+
+func codeBlocks(text, language string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(text, -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// recipe runs the nth shell block after a heading of the page.
+func recipe(t *testing.T, path, heading string, n int) string {
+	_, section, _ := strings.Cut(manual(t), "## "+heading+"\n")
+	return shell(t, path, codeBlocks(section, "sh")[n])
+}
+
+// shell runs a script in the directory of a file.
+func shell(t *testing.T, path, script string) string {
+	t.Helper()
+	need(t, "sqlite3")
+	cmd := exec.Command("sh", "-ec", script)
+	cmd.Dir = filepath.Dir(path)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s: %s", script, out)
+	return string(out)
+}
+
+// A load sends messages to a queue, and moves others through a second queue, until a call fails.
+type load struct {
+	stop func()
+
+	mu   sync.Mutex
+	sent []string
+	err  error
+}
+
+func startLoad(t *testing.T, s *Store, q memsqs.AnyQueue) *load {
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	l := &load{stop: func() { cancel(); wg.Wait() }}
+	t.Cleanup(l.stop)
+	busy := openIn(t, s, memsqs.Config{Name: "busy"})
+	for range 4 {
+		wg.Go(func() {
+			for {
+				in := memsqs.SendInput{Body: long(fmt.Sprint(time.Now().UnixNano(), " 'é'\r\n"))}
+				sent, err := q.Send(ctx, in)
+				l.mu.Lock()
+				if err != nil {
+					l.err = err
+					l.mu.Unlock()
+					return
+				}
+				l.sent = append(l.sent, sent.MessageID+in.Body)
+				l.mu.Unlock()
+				busy.Send(ctx, in)
+				msgs, _ := busy.Receive(ctx, memsqs.ReceiveInput{})
+				for _, m := range msgs {
+					busy.Delete(ctx, m.ReceiptHandle)
+				}
+			}
+		})
+	}
+	l.more(t)
+	return l
+}
+
+// more waits for more sends, and returns all that have succeeded.
+func (l *load) more(t *testing.T) []string {
+	t.Helper()
+	for before := -1; ; time.Sleep(time.Millisecond) {
+		l.mu.Lock()
+		sent, err := slices.Clone(l.sent), l.err
+		l.mu.Unlock()
+		require.NoError(t, err)
+		if before < 0 {
+			before = len(sent)
+		} else if len(sent) > before+10 {
+			return sent
+		}
+	}
+}
+
+func requireSent(t *testing.T, q memsqs.AnyQueue, sent []string) {
+	t.Helper()
+	found := make(map[string]bool)
+	for _, m := range q.Peek(1_000_000) {
+		found[m.ID+m.Body] = true
+	}
+	for _, m := range sent {
+		require.True(t, found[m], "%.36s is lost", m)
+	}
+}
+
+func TestRecipesAreCurrent(t *testing.T) {
+	page := manual(t)
+	source, err := os.ReadFile("operations_test.go")
+	require.NoError(t, err)
+	for _, block := range codeBlocks(page, "go") {
+		require.Contains(t, string(source), strings.ReplaceAll(block, "durable.", ""))
+	}
+	require.Len(t, codeBlocks(page, "sh"), 6, "a new recipe needs a test")
+	mod, err := os.ReadFile("go.mod")
+	require.NoError(t, err)
+	for _, name := range []string{"sqlite", "libc"} {
+		require.Contains(t, page, "`"+string(regexp.MustCompile(`modernc.org/`+name+` \S+`).Find(mod))+"`")
+	}
+}
+
+func TestRecipeDeploy(t *testing.T) {
+	path := newPath(t)
+	old, q := openOrders(t, path, Options{SyncInterval: time.Second})
+	l := startLoad(t, old, q)
+	time.AfterFunc(10*time.Millisecond, func() { old.Close() })
+	s, err := openWhenFree(t.Context(), path)
+	require.NoError(t, err)
+	defer s.Close()
+	l.stop()
+	renamed := openIn(t, s, memsqs.Config{Name: "renamed"})
+	require.Equal(t, []QueueInfo{{Name: "orders", Messages: len(l.sent)}, {Name: "renamed", Open: true}}, s.Queues()[1:])
+
+	startLoad(t, s, openIn(t, s, memsqs.Config{Name: "other"}))
+	require.NoError(t, moveMessages(t.Context(), s, "orders", renamed))
+	require.Len(t, renamed.Peek(1_000_000), len(l.sent))
+}
+
+func TestRecipeLookInside(t *testing.T) {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{})
+	l := startLoad(t, s, q)
+	require.Contains(t, recipe(t, path, "Look inside", 0), "orders|visible|")
+	shell(t, path, "sqlite3 -cmd '.timeout 200' queues.db ANALYZE || true")
+	l.more(t)
+}
+
+func TestRecipeBackupAndRestore(t *testing.T) {
+	for i, name := range []string{"vacuum", "dump", "go"} {
+		t.Run(name, func(t *testing.T) {
+			path := newPath(t)
+			s, q := openOrders(t, path, Options{BodyCache: tinyCache})
+			l := startLoad(t, s, q)
+			sent := l.more(t)
+			if name == "go" {
+				require.NoError(t, backUp(t.Context(), s, filepath.Dir(path)))
+			} else {
+				recipe(t, path, "Backup", i)
+			}
+			backups, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "backup*.db*"))
+			require.Len(t, backups, 1)
+			require.ErrorIs(t, s.Backup(t.Context(), backups[0]), fs.ErrExist)
+			require.ErrorIs(t, Restore(t.Context(), backups[0], path), ErrInUse)
+			l.more(t)
+			l.stop()
+			require.NoError(t, s.flush())
+
+			crashed := crash(t, path)
+			restored, err := restoreAndOpen(t.Context(), backups[0], crashed)
+			require.NoError(t, err)
+			defer restored.Close()
+			q = openIn(t, restored, memsqs.Config{Name: "orders"})
+			requireSent(t, q, sent)
+			require.Less(t, q.Stats().Messages, len(l.sent))
+			replaced, _ := filepath.Glob(crashed + ".replaced-*/queues.db")
+			_, q = openOrders(t, replaced[0], Options{})
+			requireSent(t, q, l.sent)
+
+			crashed = crash(t, path)
+			require.NoError(t, os.Rename(backups[0], filepath.Join(filepath.Dir(crashed), "backup.db")))
+			shell(t, crashed, "cp backup.db queues.db")
+			_, err = Open(crashed, Options{})
+			require.ErrorContains(t, err, "move the -wal file away")
+			recipe(t, crashed, "Restore", 0)
+			s, q = openOrders(t, crashed, Options{})
+			requireSent(t, q, sent)
+			mode, err := s.db.read("PRAGMA auto_vacuum")
+			require.NoError(t, err)
+			require.EqualValues(t, 2, mode[0][0], "the file can shrink")
+		})
+	}
+}
+
+func TestRecipeFullDisk(t *testing.T) {
+	need(t, "sh")
+	path := newPath(t)
+	cmd := exec.Command("sh", "-c", `ulimit -f 400; exec "$0"`, os.Args[0])
+	cmd.Env = append(os.Environ(), "KILL_ME="+path, "KILL_ME_AFTER=1m")
+	out, _ := cmd.Output()
+	require.Contains(t, string(out), ErrFailed.Error())
+	l := ledger{messages: make(map[string]*entry)}
+	for line := range strings.Lines(string(out)) {
+		if !strings.HasPrefix(line, "error") {
+			l.add(t, line)
+		}
+	}
+	require.NotZero(t, l.sends)
+	l.check(t, path)
+}
+
+func TestRecipeDamage(t *testing.T) {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{})
+	send(t, q, "short", long("long"))
+	require.NoError(t, s.Close())
+	execute(t, path, "UPDATE messages SET body = upper(body); UPDATE bodies SET body = upper(body)")
+	s, q = openOrders(t, path, Options{SetAsideDamaged: true})
+	l := startLoad(t, s, q)
+	require.Regexp(t, `(?s)\|SHORT\|.*\|LONG-`, recipe(t, path, "Damage", 0))
+	require.NoError(t, s.Close())
+	l.stop()
+	recipe(t, path, "Damage", 1)
+	s, q = openOrders(t, path, Options{})
+	requireSent(t, q, l.sent)
+	requireNoOrphans(t, s)
+	require.Zero(t, s.Queues()[1].Damaged)
+}
+
+// A backup from before an upgrade keeps its format, and opens whole.
+func TestRecipeUpgrade(t *testing.T) {
+	for kind := range 2 {
+		path := filepath.Join(filepath.Dir(crash(t, "testdata/format1/killed.db")), "queues.db")
+		shell(t, path, "mv killed.db queues.db; mv killed.db-wal queues.db-wal")
+		recipe(t, path, "Backup", kind)
+		s, q := openOrders(t, path, Options{})
+		startLoad(t, s, q)
+		require.Equal(t, "2\n", shell(t, path, "sqlite3 queues.db 'PRAGMA user_version'"), "which older programs refuse")
+		require.NoError(t, s.Close())
+		recipe(t, path, "Restore", 0)
+		checkSample(t, "testdata/format1", "killed", path, Options{})
+	}
+}
