@@ -1,13 +1,9 @@
 package page
 
 import (
-	"cmp"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +11,6 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
-	"github.com/memsqs/memsqs/internal/text"
 )
 
 // manualClock returns the ManualClock of the queues, or nil.
@@ -70,110 +65,58 @@ func (v *view) act(r *http.Request) error {
 		v.Done = "All messages have been deleted."
 	case "redrive":
 		return v.redrive(r)
-	case "delete", "show":
-		m := v.findMessage(r.URL.Query().Get("message"))
-		if m.Gone {
-			return errors.New("the message is gone")
+	case "retry":
+		return v.retryOrDelete(r, true, []string{messageID(r)})
+	case "retry-selected", "delete-selected":
+		if !r.PostForm.Has("id") {
+			return errors.New("no message is selected")
 		}
-		if action == "delete" {
-			v.Done = "The message has been deleted."
-			return q.Delete(r.Context(), m.ReceiptHandle)
+		return v.retryOrDelete(r, action == "retry-selected", r.PostForm["id"])
+	case "retry-all", "delete-all":
+		return v.retryOrDelete(r, action == "retry-all", nil)
+	case "delete":
+		m := q.find(messageID(r))
+		if m == nil {
+			return errGone
+		}
+		if err := q.Delete(r.Context(), m.ReceiptHandle()); err != nil {
+			return err
+		}
+		v.Done = "The message has been deleted."
+	case "show":
+		m := q.find(messageID(r))
+		if m == nil {
+			return errGone
+		}
+		if err := q.ChangeVisibility(r.Context(), m.ReceiptHandle(), 0); err != nil {
+			return err
 		}
 		v.Done = "The message is visible."
-		return q.ChangeVisibility(r.Context(), m.ReceiptHandle, 0)
 	default:
 		return fmt.Errorf("there is no action %q", action)
 	}
 	return nil
 }
 
-// send sends a message.
-func (v *view) send(r *http.Request) error {
-	q := v.Queue
-	// Browsers send line breaks as CR LF.
-	value := func(name string) string { return strings.ReplaceAll(r.PostFormValue(name), "\r\n", "\n") }
-	in := memsqs.SendInput{Body: value("body"), GroupID: value("group"), DeduplicationID: value("deduplication"), Attributes: make(map[string]memsqs.Attribute)}
-	v.Draft = r.PostForm // until the message has been sent
-	if q.FIFO() && in.DeduplicationID == "" {
-		in.DeduplicationID = text.NewUUID()
-	}
-	for line := range strings.Lines(value("attributes")) {
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		name, value, ok := strings.Cut(line, "=")
-		if !ok {
-			return fmt.Errorf("the attribute is %q; it must have a name and a value, as in colour=red", line)
-		}
-		name, dataType, _ := strings.Cut(name, ":")
-		a := memsqs.Attribute{DataType: cmp.Or(strings.TrimSpace(dataType), "String"), StringValue: strings.TrimSpace(value)}
-		if strings.HasPrefix(a.DataType, "Binary") {
-			var err error
-			if a.BinaryValue, err = base64.StdEncoding.DecodeString(a.StringValue); err != nil {
-				return fmt.Errorf("the attribute is %q; a Binary must be in base64", line)
-			}
-			a.StringValue = ""
-		} else if strings.HasPrefix(a.StringValue, `"`) { // as copyOf writes it
-			if unquoted, err := strconv.Unquote(a.StringValue); err == nil {
-				a.StringValue = unquoted
-			}
-		}
-		in.Attributes[strings.TrimSpace(name)] = a
-	}
-	if delay := value("delay"); delay != "" {
-		d, err := parseDuration(delay)
-		if err != nil {
-			return err
-		}
-		in.Delay = &d
-	}
-	sent, err := q.Send(r.Context(), in)
-	if err != nil {
-		return err
-	}
-	v.Draft = nil
-	v.Done = "The message has been sent. Its id is " + sent.MessageID + "."
-	return nil
-}
+var errGone = errors.New("the message is gone")
 
-// copyOf returns what the Send form contains for a copy of a message, which can be in any queue.
-func (v *view) copyOf(id string) url.Values {
-	for _, q := range v.Queues {
-		for _, m := range q.Peek(maxSearched) {
-			if m.ID != id {
-				continue
-			}
-			var attributes strings.Builder
-			for _, name := range slices.Sorted(maps.Keys(m.Attributes)) {
-				a := m.Attributes[name]
-				if a.DataType != "String" {
-					name += ":" + a.DataType
-				}
-				value := a.StringValue + base64.StdEncoding.EncodeToString(a.BinaryValue)
-				if value != strings.TrimSpace(value) || strings.ContainsAny(value, "\r\n") || strings.HasPrefix(value, `"`) {
-					value = strconv.Quote(value) // so that it stays one line, and one attribute
-				}
-				fmt.Fprintf(&attributes, "%s=%s\n", name, value)
-			}
-			return url.Values{"original": {q.Title()}, "body": {m.Body}, "group": {m.GroupID}, "attributes": {attributes.String()}}
-		}
+// target returns the queue to which a form moves messages. Nil means: back to where each came from.
+func (v *view) target(r *http.Request) (memsqs.AnyQueue, error) {
+	key := r.PostFormValue("to")
+	if key == "" {
+		return nil, nil
 	}
-	v.Failed = "the message is gone"
-	return nil
+	if q := v.queue(key); q != nil {
+		return q.AnyQueue, nil
+	}
+	return nil, fmt.Errorf("there is no queue %q any more", key)
 }
 
 // redrive starts a redrive.
 func (v *view) redrive(r *http.Request) error {
-	var to memsqs.AnyQueue // nil means: back to where each message came from
-	if key := r.PostFormValue("to"); key != "" {
-		for _, q := range v.Queues {
-			if q.Key == key {
-				to = q.AnyQueue
-			}
-		}
-		if to == nil {
-			return fmt.Errorf("there is no queue %q any more", key)
-		}
+	to, err := v.target(r)
+	if err != nil {
+		return err
 	}
 	rate, err := strconv.Atoi("0" + r.PostFormValue("rate"))
 	if err != nil {

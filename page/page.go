@@ -1,4 +1,5 @@
 // Package page shows queues in a web browser: their problems, their messages, and the history of each message.
+// It says why a job fails, and lets people retry or delete dead letters.
 //
 //	http.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{orders, jobs}})
 //
@@ -9,13 +10,12 @@
 package page
 
 import (
-	"cmp"
 	"embed"
 	"fmt"
 	"html/template"
+	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -42,9 +42,13 @@ type Handler struct {
 	// This protects the page from web sites whose host name points to your machine (DNS rebinding).
 	// If the program listens on another address, browsers can use any name.
 	AllowedHosts []string
+
+	// Topics returns the names of the topics that feed a queue. It can be nil. For the topics of an
+	// snshttp.Server, use its method TopicsOf.
+	Topics func(queue string) []string
 }
 
-//go:embed page.html page.css page.js
+//go:embed *.html page.css page.js
 var files embed.FS
 
 var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMap{
@@ -52,8 +56,8 @@ var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMa
 	"duration": duration,
 	"visible":  visible,
 	"clip":     clip,
-	"tab":      newTab,
-}).ParseFS(files, "page.html"))
+	"plural":   plural,
+}).ParseFS(files, "*.html"))
 
 // A view is what the template shows.
 type view struct {
@@ -67,11 +71,13 @@ type view struct {
 	Failed string
 	Reason *memsqs.Explanation // the answer to "Why does my receive return nothing?"
 
-	Clock   *time.Time // of the queues, if it is a ManualClock
-	Queue   *queue     // nil on the first page
-	List    *list      // of messages or events in Queue
-	Message *message   // the only one to show, or nil
-	Draft   url.Values // what the Send form contains, or nil
+	Clock    *time.Time // of the queues, if it is a ManualClock
+	Queue    *queue     // nil on the first page
+	List     *list      // of messages or events
+	Overview *overview  // on the first page
+	Query    url.Values
+	Message  *detail    // the only one to show, or nil
+	Draft    url.Values // what the Send form contains, or nil
 }
 
 // ServeHTTP implements [http.Handler].
@@ -104,232 +110,72 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	v := &view{ReadOnly: h.ReadOnly, Fail: h.Fail, Operations: operations, Queues: h.load()}
-	for _, q := range v.Queues {
-		if q.Key == query.Get("queue") {
-			v.Queue = q
-		}
-	}
-	if v.Queue == nil && query.Has("queue") {
+	v := &view{ReadOnly: h.ReadOnly, Fail: h.Fail, Operations: operations, Queues: h.load(), Query: query}
+	if v.Queue = v.queue(query.Get("queue")); v.Queue == nil && query.Has("queue") {
 		v.Failed = fmt.Sprintf("there is no queue %q", query.Get("queue"))
 	}
 	if r.Method == http.MethodPost {
-		if err := v.act(r); err != nil {
-			v.Failed = err.Error()
-		}
+		v.report(v.act(r))
 		for _, q := range v.Queues {
 			q.update()
 		}
 	}
-	if clock := v.manualClock(); clock != nil {
-		v.Clock = new(clock.Now())
-	}
-	if id := query.Get("message"); v.Queue != nil && id != "" {
-		v.Message = v.findMessage(id)
-		if query.Has("body") && !v.Message.Gone {
-			header.Set("Content-Type", "text/plain; charset=utf-8")
-			header.Set("Content-Disposition", `attachment; filename="message.txt"`)
-			fmt.Fprint(w, v.Message.Body)
-			return
-		}
-	} else if v.Queue != nil {
-		v.List = v.Queue.list(query)
-	} else if len(v.Queues) == 1 {
-		v.List = v.Queues[0].list(query)
-	}
-	if id := query.Get("copy"); id != "" && r.Method != http.MethodPost {
-		v.Draft = v.copyOf(id)
+	v.fill(r)
+	if v.Message != nil && query.Has("body") && v.Message.Loaded.Body != "" {
+		header.Set("Content-Type", "text/plain; charset=utf-8")
+		header.Set("Content-Disposition", `attachment; filename="message.txt"`)
+		io.WriteString(w, v.Message.Body)
+		return
 	}
 	header.Set("Content-Type", "text/html; charset=utf-8")
 	pageTemplate.Execute(w, v) // fails only if the browser has gone
 }
 
-// A queue is a queue on the page.
-type queue struct {
-	memsqs.AnyQueue
-	Key  string // in the address of its page: the name, and a number if other queues have the same name
-	Name string
+// refreshHeader marks the requests with which page.js updates a page.
+const refreshHeader = "Memsqs-Refresh"
 
-	Config   memsqs.Config
-	Stats    memsqs.Stats
-	Now      time.Time
-	Activity activity
-
-	DeadLetters *queue   // the dead-letter queue; without a Key if it is not on the page
-	Sources     []*queue // the queues whose dead letters come here
-}
-
-// load returns the queues to show, sorted by name.
-func (h Handler) load() []*queue {
-	queues := make([]*queue, 0, len(h.Queues))
-	byIdentity := make(map[any]*queue)
-	for _, q := range h.Queues {
-		if id := identity(q); byIdentity[id] == nil {
-			byIdentity[id] = &queue{AnyQueue: q}
-			queues = append(queues, byIdentity[id])
+// fill adds the parts of the page that a request asks for.
+func (v *view) fill(r *http.Request) {
+	ctx, query := r.Context(), v.Query
+	if clock := v.manualClock(); clock != nil {
+		v.Clock = new(clock.Now())
+	}
+	refresh, searching := r.Header.Get(refreshHeader) != "", newFilter(query).Find != ""
+	switch id := messageID(r); {
+	case v.Queue != nil && id != "":
+		v.Message = v.detail(id)
+	case searching && refresh: // a search reads all bodies, so the browser keeps its results
+	case v.Queue != nil:
+		v.List = v.list(ctx, query, v.Queue)
+	case searching:
+		v.List = v.list(ctx, query, v.named(query.Get("name"))...)
+	default:
+		queues := v.named(query.Get("name"))
+		if v.Overview = newOverview(query, queues); len(queues) == 1 {
+			v.List = v.list(ctx, query, queues...)
 		}
 	}
-	for _, q := range queues {
-		q.update()
-	}
-	slices.SortStableFunc(queues, func(a, b *queue) int { return cmp.Compare(a.Name, b.Name) })
-	keys := make(map[string]int)
-	for _, q := range queues {
-		q.Key = q.Name
-		if keys[q.Name]++; keys[q.Name] > 1 || q.Name == "" {
-			q.Key = fmt.Sprintf("%s #%d", q.Name, keys[q.Name])
-		}
-		if dead := q.Config.DeadLetterQueue; dead != nil {
-			if q.DeadLetters = byIdentity[identity(dead)]; q.DeadLetters != nil {
-				q.DeadLetters.Sources = append(q.DeadLetters.Sources, q)
-			} else {
-				q.DeadLetters = &queue{AnyQueue: dead}
-				q.DeadLetters.update()
-			}
-		}
-	}
-	return queues
-}
-
-// identity returns the same value for a queue and for a struct that embeds it: its recorder. Two queues can only have the same
-// recorder if one has the configuration of the other.
-func identity(q memsqs.AnyQueue) any {
-	if r := recorderOf(q); r != nil {
-		return struct {
-			*recorder
-			name string
-		}{r, q.Config().Name}
-	}
-	return q
-}
-
-func (q *queue) update() {
-	q.Config = q.AnyQueue.Config()
-	q.Stats = q.AnyQueue.Stats()
-	q.Name = q.Stats.Name
-	q.Now = now(&q.Config)
-	if r := recorderOf(q.AnyQueue); r != nil {
-		q.Activity = r.activity(q.Now, q.Stats.Messages)
+	if id := query.Get("copy"); id != "" && r.Method != http.MethodPost && !refresh {
+		v.Draft = v.copyOf(id)
 	}
 }
 
-// Title returns the name of the queue to show.
-func (q *queue) Title() string {
-	if q == nil { // a dead-letter queue that was removed from the configuration a moment ago
-		return "the dead-letter queue"
+// messageID returns the id in the address of a message's page, or "".
+func messageID(r *http.Request) string { return strings.TrimSpace(r.URL.Query().Get("message")) }
+
+// queue returns the queue with the given Key, or nil.
+func (v *view) queue(key string) *queue {
+	for _, q := range v.Queues {
+		if q.Key == key {
+			return q
+		}
 	}
-	return cmp.Or(q.Name, "(no name)")
+	return nil
 }
 
-// A problem is something that an operator should look at.
-type problem struct {
-	Queue   *queue
-	Message *event // that has the problem, or nil
-	Others  string // how many other messages fail, or ""
-	Text    string
-}
-
-// Problems returns the problems of the queue.
-func (q *queue) Problems() []problem {
-	var problems []problem
-	add := func(format string, args ...any) {
-		problems = append(problems, problem{Queue: q, Text: fmt.Sprintf(format, args...)})
+// report shows an error at the top of the page, unless it is nil.
+func (v *view) report(err error) {
+	if err != nil {
+		v.Failed = err.Error()
 	}
-	s, a := q.Stats, q.Activity
-	if err := q.Err(); err != nil {
-		add("The queue is closed. Its calls return: %v", err)
-		return problems
-	}
-	if len(q.Sources) > 0 && s.Messages > 0 {
-		add("%s. The oldest was sent %s ago.", plural(s.Messages, "dead letter"), duration(s.OldestAge))
-	}
-	if s.InFlight >= q.Config.MaxInFlight {
-		add("%s in flight, which is the limit.", plural(s.InFlight, "message"))
-	}
-	if len(q.Sources) == 0 {
-		problems = append(problems, q.failing()...)
-	}
-	switch idle := q.Now.Sub(latest(a.LastReceived, a.Since)); {
-	case len(q.Sources) > 0 || s.Visible == 0 || s.Waiting > 0:
-	case s.Received == 0 && s.OldestAge > 10*time.Second:
-		add("%s, but nothing has ever received from this queue.", plural(s.Visible, "visible message"))
-	case idle > time.Minute:
-		add("%s, but nothing has received one for %s.", plural(s.Visible, "visible message"), duration(idle))
-	}
-	if a.ReceivedAgain > 0 && a.Deleted == 0 && len(a.Failing) == 0 && s.Messages > 0 {
-		add("Receivers fail: in the last 5 minutes, messages were received again %s, and none was deleted.", plural(a.ReceivedAgain, "time"))
-	}
-	if n := len(a.Levels); n > 12 && s.OldestAge > time.Minute && a.Deleted > 0 {
-		if growth := a.Levels[n-1] - a.Levels[0]; growth >= 100 && growth > a.Levels[0]/10 {
-			add("Receivers fall behind: %s more messages than %s ago.", count(growth), duration(time.Duration(n)*intervalTime))
-		}
-	}
-	return problems
-}
-
-// failing returns the three messages with the most receives, if they have many. It returns one message of each FIFO group.
-func (q *queue) failing() []problem {
-	var problems []problem
-	var messages []memsqs.MessageState
-	const most = 10_000 // of them, because each update of the page looks at them
-	if q.FIFO() && len(q.Activity.Failing) > 0 {
-		messages = q.Peek(most)
-	}
-	seen := make(map[string]bool) // groups
-	for _, e := range q.Activity.Failing {
-		if q.FIFO() && seen[e.GroupID] {
-			continue // the first message of the group is what matters
-		}
-		seen[e.GroupID] = true
-		if len(problems) == 3 {
-			others := plural(len(q.Activity.Failing)-3, "message")
-			if len(q.Activity.Failing) == maxFailing {
-				others = "at least " + others
-			}
-			return append(problems, problem{Queue: q, Others: others})
-		}
-		text := fmt.Sprintf("has been received %s and never deleted.", plural(e.Receives, "time"))
-		if e.GroupID != "" {
-			text = fmt.Sprintf("(group %s) %s", e.GroupID, text)
-		}
-		blocked := 0
-		for _, m := range messages {
-			if m.GroupID == e.GroupID && m.ID != e.ID {
-				blocked++
-			}
-		}
-		switch {
-		case blocked > 0 && len(messages) == most:
-			text += fmt.Sprintf(" It blocks at least %s of its group.", plural(blocked, "message"))
-		case blocked > 0:
-			text += fmt.Sprintf(" It blocks %s of its group.", plural(blocked, "message"))
-		}
-		problems = append(problems, problem{Queue: q, Message: &e, Text: text})
-	}
-	return problems
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// A chart has the points of the shapes that show the number of messages over time, 100 wide and 100 high.
-type chart struct{ Line, Area string }
-
-// Chart returns the chart of the queue, or nil if nothing is recorded.
-func (q *queue) Chart() *chart {
-	levels := q.Activity.Levels
-	if len(levels) == 0 {
-		return nil
-	}
-	top := max(1, slices.Max(levels))
-	x := func(i int) float64 { return float64(intervals-len(levels)+i) * 100 / (intervals - 1) }
-	var line strings.Builder
-	for i, level := range levels {
-		fmt.Fprintf(&line, "%.1f,%.1f ", x(i), 97-94*float64(level)/float64(top))
-	}
-	return &chart{line.String(), fmt.Sprintf("%.1f,100 %s100,100", x(0), line.String())}
 }

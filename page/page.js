@@ -23,15 +23,18 @@ function localize(root) {
 }
 localize(document);
 
+// An update would undo what the reader has opened, selected or chosen.
+const inUse = "details[open], input:checked, option:checked:not(:first-child), select:focus, :is(input, button, summary):focus-visible";
+
 // update replaces the parts of the page that change by themselves.
 async function update() {
-  const response = await fetch(location.href);
+  const response = await fetch(location.href, { headers: { "Memsqs-Refresh": "1" } });
   if (!response.ok) throw new Error(response.statusText);
   const latest = new DOMParser().parseFromString(await response.text(), "text/html");
   if (!getSelection().isCollapsed) return; // the reader is about to copy something
   for (const part of document.querySelectorAll("[data-live]")) {
     const next = latest.getElementById(part.id);
-    if (!next || part.querySelector("details[open]")) continue; // the reader uses the menu
+    if (!next || part.querySelector(inUse)) continue;
     localize(next);
     if (next.innerHTML === part.innerHTML) continue;
     const focused = part.contains(document.activeElement) && document.activeElement.getAttribute("href");
@@ -53,6 +56,13 @@ async function run() {
   setTimeout(run, Math.max(2000, 10 * (performance.now() - start))); // a slow answer means much work for the program
 }
 setTimeout(run, 2000);
+
+document.addEventListener("change", ({ target }) => {
+  const all = document.getElementById("all");
+  const boxes = [...document.querySelectorAll("[name=id]")];
+  if (target === all) for (const box of boxes) box.checked = all.checked;
+  else if (all) all.checked = boxes.every((box) => box.checked);
+});
 
 document.addEventListener("keydown", (event) => {
   const menu = document.querySelector("details[open]");

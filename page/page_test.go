@@ -3,13 +3,11 @@ package page
 import (
 	"context"
 	"html"
-	"html/template"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func newQueue(t *testing.T, cfg memsqs.Config) *memsqs.Queue {
@@ -43,6 +42,35 @@ func receive(t *testing.T, q memsqs.AnyQueue) string {
 	return msgs[0].ReceiptHandle
 }
 
+// fail gives a message back, as a Consumer with five attempts does.
+func fail(t *testing.T, q memsqs.AnyQueue, handle string, backoff time.Duration, text string) {
+	t.Helper()
+	change := memsqs.VisibilityChange{ReceiptHandle: handle, Timeout: backoff, Failure: memsqs.Failure{Error: text, MaxAttempts: 5}}
+	require.NoError(t, q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{change}))
+}
+
+// withReason returns the attributes of a typed job that a Consumer has given up.
+func withReason(reason string) map[string]memsqs.Attribute {
+	return map[string]memsqs.Attribute{
+		pubsub.KindAttribute:          {DataType: "String", StringValue: "invoice"},
+		pubsub.DeadLetterReason:       {DataType: "String", StringValue: reason},
+		pubsub.DeadLetterReceiveCount: {DataType: "Number", StringValue: "1"},
+	}
+}
+
+// deadLetter moves a new message from q to dead, and returns its id.
+func deadLetter(t *testing.T, q, dead memsqs.AnyQueue, body, reason string) string {
+	t.Helper()
+	id := send(t, q, memsqs.SendInput{Body: body, GroupID: "g"})
+	require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), receive(t, q), dead, withReason(reason)))
+	return id
+}
+
+// rows returns how many messages or events a page lists.
+func rows(h http.Handler, query string) int {
+	return strings.Count(serve(h, query, nil).Body.String(), `<td class="body">`)
+}
+
 // serve returns the answer to a request, which is a POST if there is a form.
 func serve(h http.Handler, query string, form url.Values) *httptest.ResponseRecorder {
 	r := httptest.NewRequest("GET", "/any/path?"+query, nil)
@@ -60,116 +88,9 @@ func read(t *testing.T, h http.Handler, query string, form url.Values) string {
 	t.Helper()
 	w := serve(h, query, form)
 	require.Equal(t, http.StatusOK, w.Code)
+	require.Contains(t, w.Body.String(), "</html>", "the template has failed")
 	text := regexp.MustCompile(`(?s)<head>.*</head>|<[^>]*>`).ReplaceAllString(w.Body.String(), " ")
 	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
-}
-
-// The first page says what is stuck, and nothing else.
-func TestProblems(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dead := newQueue(t, memsqs.Config{Name: "dead"})
-		q := newQueue(t, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 2})
-		h := Handler{Queues: []memsqs.AnyQueue{q, struct{ *memsqs.Queue }{dead}}}
-		require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
-
-		send(t, q, memsqs.SendInput{Body: "17"})
-		time.Sleep(time.Minute)
-		require.Contains(t, read(t, h, "", nil), "Needs attention orders 1 visible message, but nothing has ever received from this queue.")
-		receive(t, q)
-		require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
-		time.Sleep(90 * time.Second)
-		require.Contains(t, read(t, h, "", nil), "Needs attention orders 1 visible message, but nothing has received one for 1 min 30 s.")
-		receive(t, q)
-		require.Contains(t, read(t, h, "", nil), "Needs attention orders Receivers fail: in the last 5 minutes, messages were received again 1 time, and none was deleted.")
-		time.Sleep(6 * time.Minute)
-		msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
-		require.NoError(t, err)
-		require.Empty(t, msgs)
-		require.Contains(t, read(t, h, "", nil), "Needs attention dead 1 dead letter. The oldest was sent 8 min 30 s ago.")
-
-		for range 13 {
-			for range 10 {
-				send(t, q, memsqs.SendInput{Body: "17"})
-			}
-			require.NoError(t, q.Delete(t.Context(), receive(t, q)))
-			time.Sleep(6 * time.Second)
-		}
-		text := read(t, h, "", nil)
-		require.Contains(t, text, "orders Receivers fall behind: 116 more messages than 5 min ago.")
-		require.Contains(t, text, "130 in 14 out")
-		q.Close()
-		require.Contains(t, read(t, h, "", nil), "orders The queue is closed.")
-	})
-}
-
-// Only receives in the dead-letter queue itself show that its receivers fail.
-func TestReceivedDeadLetter(t *testing.T) {
-	for _, most := range []int{1, 3} {
-		dead := newQueue(t, memsqs.Config{Name: "dead"})
-		q := newQueue(t, memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: most, VisibilityTimeout: new(time.Duration)})
-		h := Handler{Queues: []memsqs.AnyQueue{dead}}
-		read(t, h, "", nil) // starts to record
-		send(t, q, memsqs.SendInput{Body: "17"})
-		for range most {
-			receive(t, q)
-		}
-		_, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
-		require.NoError(t, err)
-		receive(t, dead)
-		require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
-	}
-}
-
-// The page names messages that are received again and again, and how many messages they block.
-func TestFailingMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		orders, err := memsqs.NewFIFOQueue(memsqs.Config{Name: "orders.fifo"})
-		require.NoError(t, err)
-		emails := newQueue(t, memsqs.Config{Name: "emails"})
-		h := Handler{Queues: []memsqs.AnyQueue{orders, emails}}
-		fail := func(q memsqs.AnyQueue, times int) (handle string) {
-			for range times {
-				time.Sleep(time.Minute)
-				handle = receive(t, q)
-			}
-			return handle
-		}
-		read(t, h, "", nil) // starts to record
-
-		id := send(t, orders, memsqs.SendInput{Body: "gift\u202e", GroupID: "ben", DeduplicationID: "1"})
-		for i := range 10 {
-			send(t, orders, memsqs.SendInput{Body: "book", GroupID: "ben", DeduplicationID: strconv.Itoa(i + 2)})
-		}
-		send(t, orders, memsqs.SendInput{Body: "book", GroupID: "ada", DeduplicationID: "0"})
-		fail(orders, 1)
-		require.NoError(t, orders.Delete(t.Context(), receive(t, orders))) // that of ada
-		fail(orders, 1)
-		require.NotContains(t, read(t, h, "", nil), "gift")
-		handle := fail(orders, 1)
-		const want = "Message gift‹U+202E› (group ben) has been received 3 times and never deleted. It blocks 10 messages of its group."
-		require.Contains(t, read(t, h, "", nil), "Needs attention orders.fifo "+want)
-		require.Contains(t, read(t, h, "queue=orders.fifo", nil), want)
-		require.Contains(t, serve(h, "", nil).Body.String(), "?queue=orders.fifo&amp;message="+id)
-		time.Sleep(time.Hour) // the worker has stopped
-		require.Contains(t, read(t, h, "", nil), want)
-		require.ErrorIs(t, orders.Delete(t.Context(), handle), memsqs.ErrReceiptHandleExpired)
-		require.NoError(t, orders.Delete(t.Context(), receive(t, orders)))
-		require.NotContains(t, read(t, h, "", nil), "never deleted")
-		require.NoError(t, orders.Purge(t.Context()))
-
-		for i := range 4 {
-			send(t, emails, memsqs.SendInput{Body: strconv.Itoa(i)})
-		}
-		fail(emails, 4*manyReceives)
-		text := read(t, h, "", nil)
-		require.Equal(t, 3, strings.Count(text, "has been received 3 times and never deleted."))
-		require.Contains(t, text, "Also failing: 1 message")
-		require.Contains(t, serve(h, "", nil).Body.String(), `<a href="?queue=emails&amp;show=failing">1 message</a>`)
-		send(t, emails, memsqs.SendInput{Body: "new"})
-		require.Equal(t, 4, strings.Count(serve(h, "queue=emails&show=failing", nil).Body.String(), `<td class="body">`))
-		require.NoError(t, emails.Purge(t.Context()))
-		require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
-	})
 }
 
 // A message has a history, which follows it to other queues.
@@ -321,7 +242,7 @@ func TestActions(t *testing.T) {
 	h.Fail = func(n int, operation string, err error) func() { failure = err; return nil }
 	do("", "The next DeleteMessage will fail.", "fail", "operation", "DeleteMessage", "error", "LostAnswer")
 	require.Equal(t, memsqstest.LostAnswer, failure)
-	html, err := files.ReadFile("page.html")
+	html, err := files.ReadFile("queue.html")
 	require.NoError(t, err)
 	require.Contains(t, string(html), `<option value="LostAnswer">`)
 
@@ -330,40 +251,6 @@ func TestActions(t *testing.T) {
 	do("queue=jobs.fifo", "That did not work: this page is read-only", "purge")
 	do("queue=jobs.fifo", "A receive returns a message now.", "explain")
 	require.Equal(t, 1, jobs.Stats().Messages)
-}
-
-// The Send form can start with the content of a message, and keeps its content if a send fails.
-func TestEditAndSendAgain(t *testing.T) {
-	dead := newQueue(t, memsqs.Config{Name: "dead"})
-	q := newQueue(t, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 1, VisibilityTimeout: new(time.Duration(0))})
-	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
-	attributes := map[string]memsqs.Attribute{
-		"colour": {DataType: "String", StringValue: "red=1"},
-		"count":  {DataType: "Number.int", StringValue: "5"},
-		"key":    {DataType: "Binary", BinaryValue: []byte{0, 255}},
-		"lines":  {DataType: "String", StringValue: " 1\r\ncolour=blue\n"},
-		"quoted": {DataType: "String", StringValue: `"\n"`},
-	}
-	id := send(t, q, memsqs.SendInput{Body: "\n</textarea>", GroupID: "g", Attributes: attributes})
-	receive(t, q)
-	_, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
-	require.NoError(t, err)
-	require.Contains(t, serve(h, "queue=dead&message="+id, nil).Body.String(), "?queue=orders&amp;copy="+id+"#send")
-
-	form := (&view{Queues: h.load()}).copyOf(id)
-	page := serve(h, "queue=orders&copy="+id, nil).Body.String()
-	for _, name := range []string{"body", "group", "attributes"} {
-		require.Contains(t, page, template.HTMLEscapeString(form.Get(name)))
-	}
-	require.Contains(t, read(t, h, "queue=orders&copy="+id, nil), "The original message stays in the queue dead")
-	form.Set("action", "send")
-	form.Set("delay", "soon")
-	require.Contains(t, serve(h, "queue=orders", form).Body.String(), "&lt;/textarea&gt;")
-	form.Del("delay")
-	require.NotContains(t, serve(h, "queue=orders", form).Body.String(), "&lt;/textarea&gt;</textarea>")
-	m := q.Peek(1)[0]
-	require.Equal(t, []any{"\n</textarea>", "g", attributes}, []any{m.Body, m.GroupID, m.Attributes})
-	require.Contains(t, read(t, h, "queue=orders&copy=none", nil), "That did not work: the message is gone")
 }
 
 func TestMessageActions(t *testing.T) {
@@ -463,44 +350,4 @@ func TestAccess(t *testing.T) {
 	require.Equal(t, http.StatusOK, do("GET", "localhost", "cross-site")) // a link
 	require.Equal(t, http.StatusOK, do("POST", "queues.example", "same-origin"))
 	require.Equal(t, 0, q.Stats().Messages)
-}
-
-// The recorder keeps the latest events, and knows how many messages there were.
-func TestRecorder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		Record(q)
-		Record(q)
-		require.Len(t, q.Config().Journals, 1)
-		r := recorderOf(q)
-		levels := func() []int { return r.activity(time.Now(), q.Stats().Messages).Levels }
-		require.Equal(t, []int{0}, levels())
-		for range maxEvents / 2 {
-			send(t, q, memsqs.SendInput{Body: "1"})
-			time.Sleep(time.Millisecond)
-		}
-		require.Equal(t, []int{5000, 5000}, levels())
-		require.NoError(t, q.Delete(t.Context(), receive(t, q)))
-		time.Sleep(intervalTime)
-		require.Equal(t, []int{5000, 4999, 4999}, levels())
-		require.NoError(t, q.Purge(t.Context()))
-		send(t, q, memsqs.SendInput{Body: "1"})
-		time.Sleep(intervalTime)
-		require.Equal(t, []int{1, 1}, levels())
-
-		all := func(*event) bool { return true }
-		events, since := r.recorded(all)
-		require.Len(t, events, maxEvents/2+4)
-		require.Equal(t, events[0].At, since)
-		first := events[0].ID
-		for range maxEvents / 2 {
-			send(t, q, memsqs.SendInput{Body: "1"})
-		}
-		events, since = r.recorded(all)
-		require.Len(t, events, maxEvents)
-		require.NotEqual(t, first, events[0].ID)
-		require.Equal(t, events[0].At, since)
-		time.Sleep(intervals * intervalTime)
-		require.Len(t, levels(), intervals)
-	})
 }

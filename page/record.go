@@ -1,19 +1,20 @@
 package page
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/memsqs/memsqs"
 )
 
 const (
 	maxEvents    = 10_000 // for each queue
+	eventSize    = 512    // bytes, with its texts
 	maxFailing   = 100    // likewise
 	manyReceives = 3      // of a message that fails
 	maxKept      = 100    // bytes of a body
@@ -26,6 +27,30 @@ const (
 // latest 10,000 events are kept, with the first 100 bytes of each message.
 func Record(q memsqs.AnyQueue) {
 	recorderOf(q)
+}
+
+// RecordWithin returns a function like [Record] for a program with many queues. The events of all
+// queues that you pass to the function take about maxBytes at most, in equal shares.
+func RecordWithin(maxBytes int64) func(memsqs.AnyQueue) {
+	var (
+		mu        sync.Mutex
+		recorders []weak.Pointer[recorder] // weak, so that deleted queues give their shares back
+		shares    int                      // up to twice as many, so that the shares seldom change
+	)
+	return func(q memsqs.AnyQueue) {
+		changed := []weak.Pointer[recorder]{weak.Make(recorderOf(q))}
+		mu.Lock()
+		defer mu.Unlock()
+		if recorders = append(recorders, changed...); len(recorders) > shares {
+			recorders = slices.DeleteFunc(recorders, func(p weak.Pointer[recorder]) bool { return p.Value() == nil })
+			changed, shares = recorders, 2*len(recorders)
+		}
+		for _, p := range changed {
+			if r := p.Value(); r != nil {
+				r.resize(int(max(1, min(maxEvents, maxBytes/eventSize/int64(shares)))))
+			}
+		}
+	}
 }
 
 // recorderOf returns the recorder of a queue, and adds one if the queue has none. If the queue is closed, the result can be nil.
@@ -43,7 +68,7 @@ func recorderOf(q memsqs.AnyQueue) *recorder {
 	if r == nil && q.Err() == nil {
 		q.Configure(func(cfg *memsqs.Config) {
 			if r = find(cfg); r == nil { // another request can have added one
-				r = &recorder{since: now(cfg), failing: make(map[string]event)}
+				r = &recorder{since: now(cfg), most: maxEvents, failing: make(map[string]bool)}
 				cfg.Journals = append(cfg.Journals, r)
 			}
 		})
@@ -61,12 +86,15 @@ func now(cfg *memsqs.Config) time.Time {
 
 // A recorder is a journal that keeps the latest events of a queue.
 type recorder struct {
-	mu           sync.Mutex       // guards the fields below
-	since        time.Time        // when the recording began
-	events       []event          // a ring when it has maxEvents
-	oldest       int              // its index
-	failing      map[string]event // the latest receive of messages with many receives, by message id
+	mu           sync.Mutex      // guards the fields below
+	since        time.Time       // when the recording began
+	events       []event         // a ring when it is full
+	most         int             // events to keep
+	oldest       int             // index in events
+	dropped      bool            // events are missing
+	failing      map[string]bool // ids of messages with a failure or with many receives
 	lastReceived time.Time
+	lastExpired  time.Time
 	chart        [intervals]interval // a ring
 }
 
@@ -80,7 +108,8 @@ type event struct {
 	Kind           memsqs.Event
 	ID             string // of the message; empty if all were purged
 	GroupID        string
-	Body           string // its beginning
+	Body           string // its beginning; if a store keeps the body, only EventSent has it
+	Error          string // the beginning of the failure for which the message waits, or ""
 	At             time.Time
 	InvisibleUntil time.Time // when the message becomes visible; zero if it is
 	Receives       int
@@ -97,21 +126,31 @@ type interval struct {
 	purged        bool
 }
 
+// LoadsBodies implements [memsqs.LazyJournal], so that the recording reads nothing from a file.
+func (r *recorder) LoadsBodies() {}
+
 // Write implements [memsqs.Journal].
 func (r *recorder) Write(c *memsqs.Change) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := &c.Message
 	e := event{number: lastEvent.Add(1), Kind: c.Event, ID: m.ID, At: c.Time, InvisibleUntil: m.InvisibleUntil, Receives: m.ReceiveCount, To: c.To}
-	e.GroupID, e.Body = strings.Clone(m.GroupID), strings.Clone(clip(maxKept, m.Body)) // they can be parts of a long text
+	body := m.Body
+	if m.StoredBody != nil && c.Event == memsqs.EventSent { // then it is still in memory
+		body, _ = m.StoredBody.Load() // without a body, the page shows the id
+	}
+	e.GroupID, e.Body = strings.Clone(m.GroupID), strings.Clone(clip(maxKept, body)) // they can be parts of a long text
 	if c.Moved != nil {
 		e.NewID = c.Moved.ID
 	}
-	if len(r.events) < maxEvents {
+	if c.Event == memsqs.EventVisibilityChanged && m.Retrying {
+		e.Error = clip(maxKept, m.Failure.Error)
+	}
+	if len(r.events) < r.most {
 		r.events = append(r.events, e)
 	} else {
 		r.events[r.oldest] = e
-		r.oldest = (r.oldest + 1) % maxEvents
+		r.oldest, r.dropped = (r.oldest+1)%r.most, true
 	}
 
 	number := intervalNumber(c.Time)
@@ -128,14 +167,17 @@ func (r *recorder) Write(c *memsqs.Change) error {
 			i.receivedAgain++
 		}
 		r.lastReceived = c.Time
-		if _, known := r.failing[e.ID]; known || receives >= manyReceives && len(r.failing) < maxFailing {
-			r.failing[e.ID] = e
+		if (receives >= manyReceives || receives > 1 && m.Failure.Error != "") && len(r.failing) < maxFailing {
+			r.failing[e.ID] = true
 		}
 	case memsqs.EventDeleted:
 		i.out++
 		i.deleted++
 		delete(r.failing, e.ID)
-	case memsqs.EventExpired, memsqs.EventMoved:
+	case memsqs.EventExpired:
+		r.lastExpired = c.Time
+		fallthrough
+	case memsqs.EventMoved:
 		i.out++
 		delete(r.failing, e.ID)
 	case memsqs.EventPurged:
@@ -145,23 +187,45 @@ func (r *recorder) Write(c *memsqs.Change) error {
 	return nil
 }
 
-func intervalNumber(t time.Time) int64 { return max(0, t.UnixNano()/int64(intervalTime)) }
-
-// recorded returns the events for which match returns true, oldest first, and the time since when all events are there.
-func (r *recorder) recorded(match func(*event) bool) (events []event, since time.Time) {
+// resize sets how many events r keeps.
+func (r *recorder) resize(most int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	since = r.since
-	if len(r.events) == maxEvents {
-		since = r.events[r.oldest].At
+	events := slices.Concat(r.events[r.oldest:], r.events[:r.oldest])
+	if len(events) > most {
+		events, r.dropped = slices.Clone(events[len(events)-most:]), true
 	}
-	for _, part := range [][]event{r.events[r.oldest:], r.events[:r.oldest]} {
-		for i := range part {
-			if match(&part[i]) {
-				events = append(events, part[i])
-			}
+	r.events, r.oldest, r.most = events, 0, most
+}
+
+func intervalNumber(t time.Time) int64 { return max(0, t.UnixNano()/int64(intervalTime)) }
+
+// each calls visit for the events, latest first, until it returns false. It returns the time since
+// when visit has seen all events. visit must be quick, because the queue waits for it.
+func (r *recorder) each(visit func(*event) bool) (since time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := len(r.events) - 1; i >= 0; i-- {
+		if e := &r.events[(r.oldest+i)%len(r.events)]; !visit(e) {
+			return e.At
 		}
 	}
+	if r.dropped {
+		return r.events[r.oldest].At
+	}
+	return r.since
+}
+
+// recorded returns up to most of the latest events that match, oldest first, and the time since
+// when all such events are there.
+func (r *recorder) recorded(most int, match func(*event) bool) (events []event, since time.Time) {
+	since = r.each(func(e *event) bool {
+		if match(e) {
+			events = append(events, *e)
+		}
+		return len(events) < most
+	})
+	slices.Reverse(events)
 	return events, since
 }
 
@@ -169,10 +233,11 @@ func (r *recorder) recorded(match func(*event) bool) (events []event, since time
 type activity struct {
 	Since         time.Time // when the recording began
 	LastReceived  time.Time
+	LastExpired   time.Time
 	In, Out       int // messages that came into the queue and left it, without purges
 	ReceivedAgain int
 	Deleted       int
-	Failing       []event // the latest receive of each message with many receives, most receives first
+	Failing       map[string]bool // ids of messages with a failure or with many receives
 
 	// Levels are how many messages the queue had at the end of each interval, oldest first. The levels before a purge are
 	// unknown, and missing.
@@ -183,10 +248,7 @@ type activity struct {
 func (r *recorder) activity(now time.Time, messages int) activity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := activity{Since: r.since, LastReceived: r.lastReceived}
-	a.Failing = slices.SortedFunc(maps.Values(r.failing), func(a, b event) int {
-		return cmp.Or(cmp.Compare(b.Receives, a.Receives), cmp.Compare(a.number, b.number))
-	})
+	a := activity{Since: r.since, LastReceived: r.lastReceived, LastExpired: r.lastExpired, Failing: maps.Clone(r.failing)}
 	known := true
 	latest := intervalNumber(now)
 	for number := latest; number > latest-intervals && number >= intervalNumber(r.since); number-- {

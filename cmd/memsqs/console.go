@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/memsqs/memsqs/page"
+	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -13,7 +14,8 @@ const pagePath = "/_memsqs/"
 // A console is a server with a page for people.
 type console struct {
 	*sqshttp.Server
-	hosts []string // that clients can use
+	topics *snshttp.Server
+	hosts  []string // that clients can use
 }
 
 // ServeHTTP implements [http.Handler].
@@ -21,7 +23,7 @@ func (c console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isBrowser := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") && !r.URL.Query().Has("Action")
 	switch {
 	case r.URL.Path == pagePath:
-		page.Handler{Queues: c.Queues(), Fail: c.Fail, AllowedHosts: c.hosts}.ServeHTTP(w, r)
+		page.Handler{Queues: c.Queues(), Topics: c.topics.TopicsOf, Fail: c.Fail, AllowedHosts: c.hosts}.ServeHTTP(w, r)
 	case r.URL.Path == "/" && isBrowser:
 		http.Redirect(w, r, pagePath, http.StatusSeeOther)
 	default:

@@ -99,7 +99,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	c.announce(stdout, listener.Addr(), inv)
 	handler := http.Handler(server)
 	if c.control {
-		handler = console{server, c.hosts}
+		handler = console{server, inv.topics, c.hosts}
 	}
 	listener, handler = limitConnections(listener, handler, int(min(c.maxMemory*connectionsPerMiB, math.MaxInt32)))
 	if err := serve(ctx, listener, handler, server.EndReceives, c.manualClock, log); err != nil {
@@ -147,7 +147,7 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 		AllowedHosts:   c.hosts,
 	}
 	if c.control {
-		opts.OnAdd = page.Record
+		opts.OnAdd = page.RecordWithin(c.maxMemory << 20 / 16)
 	}
 	debug.SetMemoryLimit(c.maxMemory << 20)
 	if c.manualClock {

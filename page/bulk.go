@@ -1,0 +1,125 @@
+package page
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/memsqs/memsqs"
+)
+
+const (
+	chunkSize = 1000 // messages that a bulk action collects before it changes them
+	batchSize = 10   // the limit of a batch call
+)
+
+// A bulk action retries or deletes many messages of a queue.
+type bulk struct {
+	queue *queue
+	to    memsqs.AnyQueue // for dead letters; nil means the source of each
+
+	toDelete, toRedrive []string       // receipt handles
+	calls               sync.WaitGroup // are concurrent, so that a durable queue syncs once for many
+
+	mu           sync.Mutex // guards the fields below
+	done, failed int
+	err          error // of the first message that failed
+}
+
+// retryOrDelete changes the messages with the given ids. If there are no ids, it changes all
+// messages that match the query.
+func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
+	ctx, q := r.Context(), v.Queue
+	to, err := v.target(r)
+	if err != nil {
+		return err
+	}
+	b := &bulk{queue: q, to: to}
+	filter := newFilter(r.URL.Query())
+	missing := make(map[string]bool)
+	for _, id := range ids {
+		missing[id] = true
+	}
+	n := 0
+	for m := range memsqs.Browse(q.AnyQueue) {
+		chosen := missing[m.ID]
+		if len(ids) == 0 {
+			chosen, err = filter.matches(q, &m)
+		} else if len(missing) == 0 {
+			break
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			break
+		}
+		delete(missing, m.ID)
+		if !chosen {
+			continue
+		}
+		switch {
+		case !retry:
+			b.toDelete = append(b.toDelete, m.ReceiptHandle())
+		case inBackoff(&m): // at once, because later a handler may have the message
+			handle := m.ReceiptHandle()
+			b.calls.Go(func() { b.count(1, q.ChangeVisibility(ctx, handle, 0)) })
+		case q.reason(&m) != "":
+			b.toRedrive = append(b.toRedrive, m.ReceiptHandle())
+		default:
+			b.count(1, errNoRetry)
+		}
+		if n++; n%chunkSize == 0 {
+			b.flush(ctx)
+		}
+	}
+	b.flush(ctx)
+	b.count(len(missing), errGone)
+
+	verb := "deleted"
+	if retry {
+		verb = "retried"
+	}
+	if errors.Is(b.err, memsqs.ErrNoSource) {
+		b.err = errors.New("the source queue is unknown or closed; choose a queue under “Retry in”")
+	}
+	if b.failed > 0 && err == nil {
+		err = fmt.Errorf("%s not %s: %w", plural(b.failed, "message"), verb, b.err)
+	}
+	if b.done > 0 || err == nil {
+		v.Done = fmt.Sprintf("%s %s.", plural(b.done, "message"), verb)
+	}
+	return err
+}
+
+var errNoRetry = errors.New("only dead letters and messages that wait for their next attempt can be retried")
+
+// flush changes the collected messages, and waits for all calls.
+func (b *bulk) flush(ctx context.Context) {
+	for batch := range slices.Chunk(b.toDelete, batchSize) {
+		b.calls.Go(func() { b.count(len(batch), b.queue.DeleteBatch(ctx, batch)) })
+	}
+	if len(b.toRedrive) > 0 {
+		b.count(len(b.toRedrive), memsqs.RedriveMessages(ctx, b.queue.AnyQueue, b.to, b.toRedrive, deadLetterAttributes...))
+	}
+	b.calls.Wait()
+	b.toDelete, b.toRedrive = nil, nil
+}
+
+// count adds the result of a call for n messages.
+func (b *bulk) count(n int, err error) {
+	failed := 0
+	if partial, ok := errors.AsType[*memsqs.BatchError](err); ok {
+		failed, err = len(partial.Failed), partial.Unwrap()[0]
+	} else if err != nil {
+		failed = n
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.failed == 0 {
+		b.err = err
+	}
+	b.done += n - failed
+	b.failed += failed
+}

@@ -1,0 +1,57 @@
+package page
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+func TestRetryAndDelete(t *testing.T) {
+	q, err := memsqs.NewFIFOQueue(memsqs.Config{Name: "q.fifo", ContentBasedDeduplication: true})
+	require.NoError(t, err)
+	dead, err := memsqs.NewFIFOQueue(memsqs.Config{Name: "dead.fifo"})
+	require.NoError(t, err)
+	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+	var ids []string
+	for i := range 2400 {
+		ids = append(ids, deadLetter(t, q, dead, fmt.Sprintf("<%d>", i), []string{"no stock", "timeout"}[i%2]))
+	}
+	do := func(query, action string, ids []string, want string, retried, left int) {
+		t.Helper()
+		require.Contains(t, read(t, h, "queue=dead.fifo"+query, url.Values{"action": {action}, "id": ids}), want)
+		require.Equal(t, []int{retried, left}, []int{q.Stats().Messages, dead.Stats().Messages})
+	}
+	h.ReadOnly = true
+	do("", "delete-all", nil, "this page is read-only", 0, 2400)
+	require.NotContains(t, read(t, h, "queue=dead.fifo", nil), "selected")
+	h.ReadOnly = false
+	do("", "delete-selected", nil, "no message is selected", 0, 2400)
+	do("", "retry", nil, "the message is gone", 0, 2400)
+	do("&find=nothing", "delete-all", nil, "0 messages deleted.", 0, 2400)
+	do("&message="+ids[0], "retry", nil, "1 message retried.", 1, 2399)
+	do("", "retry-selected", []string{ids[4], ids[2], ids[0]}, "2 messages retried. That did not work: 1 message not retried: the message is gone", 3, 2397)
+	do("", "delete-selected", []string{ids[1], ids[2399]}, "2 messages deleted.", 3, 2395)
+	do("&reason=timeout&find=%3C99", "delete-all", nil, "6 messages deleted.", 3, 2389)
+	do("&find=STOCK+&from=100", "retry-all", nil, "1 197 messages retried.", 1200, 1192)
+	do("", "delete-all", nil, "1 192 messages deleted.", 1200, 0)
+	for i, m := range q.Peek(1200) {
+		require.Equal(t, fmt.Sprintf("<%d>", 2*i), m.Body)
+		require.Equal(t, []string{"kind"}, slices.Collect(maps.Keys(m.Attributes)))
+	}
+}
+
+// Through awssqs, a Consumer sends a copy, which does not know its source.
+func TestRetryWithoutSource(t *testing.T) {
+	q, dead := newQueue(t, memsqs.Config{Name: "q"}), newQueue(t, memsqs.Config{Name: "dead"})
+	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+	send(t, dead, memsqs.SendInput{Body: "17", Attributes: withReason("no stock")})
+	require.Contains(t, read(t, h, "queue=dead", url.Values{"action": {"retry-all"}}), "1 message not retried: the source queue is unknown or closed; choose a queue")
+	require.Contains(t, read(t, h, "queue=dead", url.Values{"action": {"retry-all"}, "to": {"q"}}), "1 message retried.")
+	require.Equal(t, 1, q.Stats().Visible)
+}

@@ -1,0 +1,71 @@
+package page
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// clip returns the first bytes of s, without half a character.
+func clip(most int, s string) string {
+	if len(s) <= most {
+		return s
+	}
+	for most > 0 && !utf8.RuneStart(s[most]) {
+		most--
+	}
+	return s[:most] + "…"
+}
+
+// visible shows characters that change how other characters look, and could hide what a text really
+// says. invisible turns them back.
+var visible, invisible = func() (_, _ func(string) string) {
+	var there, back []string
+	for _, r := range "\u061c\u200b\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\u2066\u2067\u2068\u2069\ufeff" {
+		shown := fmt.Sprintf("‹%U›", r)
+		there, back = append(there, string(r), shown), append(back, shown, string(r))
+	}
+	return strings.NewReplacer(there...).Replace, strings.NewReplacer(back...).Replace
+}()
+
+// count returns n with a space between thousands.
+func count(n int) string {
+	s := strconv.Itoa(n)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "\u202f" + s[i:]
+	}
+	return s
+}
+
+func plural(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return count(n) + " " + noun
+}
+
+// duration returns d with its two largest units.
+func duration(d time.Duration) string {
+	switch d = max(0, d); {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	}
+	units := []struct {
+		size time.Duration
+		name string
+	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "min"}, {time.Second, "s"}}
+	for i, u := range units {
+		if n := d / u.size; n > 0 {
+			text := fmt.Sprintf("%d %s", n, u.name)
+			if rest := d % u.size / units[i+1].size; rest > 0 {
+				text += fmt.Sprintf(" %d %s", rest, units[i+1].name)
+			}
+			return text
+		}
+	}
+	return ""
+}

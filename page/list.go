@@ -1,0 +1,109 @@
+package page
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A list is a page of the messages or events of one queue, or of a search in many.
+type list struct {
+	filter
+	pager
+	Queue    *queue // nil in a search in many queues
+	Messages []*message
+	Events   []queueEvent
+	Since    time.Time // when the events of Queue begin
+
+	HasKinds, HasSources, HasGroups bool // the columns that have something to show
+}
+
+// list returns the messages or events that a query asks for.
+func (v *view) list(ctx context.Context, query url.Values, queues ...*queue) *list {
+	l := &list{filter: newFilter(query), pager: newPager(query)}
+	if len(queues) == 1 {
+		l.Queue = queues[0]
+	}
+	for _, q := range queues {
+		if l.Show == "events" {
+			l.addEvents(q)
+		} else {
+			v.report(l.addMessages(ctx, q))
+		}
+	}
+	for _, m := range l.Messages {
+		l.HasKinds = l.HasKinds || m.Kind() != ""
+		l.HasSources = l.HasSources || m.Reason() != ""
+		l.HasGroups = l.HasGroups || m.GroupID != ""
+	}
+	return l
+}
+
+func (l *list) addEvents(q *queue) {
+	r := recorderOf(q.AnyQueue)
+	if r == nil {
+		return
+	}
+	noBody := make(map[string][]int) // indexes in l.Events, by message id
+	l.Since = r.each(func(e *event) bool {
+		if l.search.inFields(string(e.Kind), e.To, e.ID, e.NewID, e.GroupID, e.Body, e.Error) && l.add(0) {
+			noBody[e.ID] = append(noBody[e.ID], len(l.Events))
+			l.Events = append(l.Events, queueEvent{*e, q})
+			l.HasGroups = l.HasGroups || e.GroupID != ""
+		}
+		if e.Body != "" {
+			for _, i := range noBody[e.ID] {
+				l.Events[i].Body = e.Body
+			}
+			delete(noBody, e.ID)
+		}
+		return true
+	})
+}
+
+func (l *list) addMessages(ctx context.Context, q *queue) error {
+	// If the queue knows the number of matches, the messages after this page need no look.
+	total, known := q.counts()[l.Show]
+	known = known && l.Find == "" && l.Reason == ""
+	first := len(l.Messages)
+	for m := range memsqs.Browse(q.AnyQueue) {
+		if known && (l.next > 0 || l.Total == total) {
+			l.Total = total
+			break
+		}
+		matches, err := l.matches(q, &m)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if matches && l.add(q.bytesToRead(&m)) {
+			l.Messages = append(l.Messages, &message{Summary: m, Queue: q})
+		}
+	}
+	q.findBlockers(l.Messages[first:]...)
+	return nil
+}
+
+// CanRetry reports whether the list shows a message that people can retry.
+func (l *list) CanRetry() bool {
+	return l.HasSources || slices.ContainsFunc(l.Messages, (*message).InBackoff)
+}
+
+// A tab is a link to another list of the queue.
+type tab struct {
+	Name, Link string
+	Count      string // can be empty
+	Current    bool
+}
+
+// Tab returns the tab for a value of Show.
+func (l *list) Tab(show, name string) tab {
+	t := tab{Name: name, Link: link(nil, "queue", l.Queue.Key, "show", show), Current: l.Show == show}
+	if n, ok := l.Queue.counts()[show]; ok {
+		t.Count = count(n)
+	}
+	return t
+}

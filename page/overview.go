@@ -1,0 +1,116 @@
+package page
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+const maxProblems = 5 // above the table of queues
+
+// An overview is the first page: the problems, and a table of queues.
+type overview struct {
+	pager
+	Rows        []row
+	Problems    []problem
+	Hidden      int  // problems that are not shown
+	AllProblems bool // the pages have problems instead of Rows
+}
+
+// A row is a queue in the table.
+type row struct {
+	*queue
+	Warnings int
+}
+
+// sortKeys has the columns by which people can sort, largest first. All other names mean the name.
+var sortKeys = map[string]func(row) int64{
+	"warnings": func(r row) int64 { return int64(r.Warnings) },
+	"visible":  func(r row) int64 { return int64(r.Stats.Visible) },
+	"inflight": func(r row) int64 { return int64(r.InFlight()) },
+	"retrying": func(r row) int64 { return int64(r.Stats.Retrying) },
+	"delayed":  func(r row) int64 { return int64(r.Stats.Delayed) },
+	"oldest":   func(r row) int64 { return int64(r.Stats.OldestAge) },
+	"activity": func(r row) int64 { return int64(r.Activity.In + r.Activity.Out) },
+	"waiting":  func(r row) int64 { return int64(r.Stats.Waiting) },
+	"dead": func(r row) int64 {
+		if r.DeadLetters == nil {
+			return -1
+		}
+		return int64(r.DeadLetters.Stats.Messages)
+	},
+}
+
+// named returns the queues that have a text in their name, or in the name of one of their topics.
+func (v *view) named(text string) []*queue {
+	s := newSearch(text)
+	return slices.DeleteFunc(slices.Clone(v.Queues), func(q *queue) bool { return !s.in(q.Name) && !s.in(q.Topics...) })
+}
+
+// newOverview returns the overview of queues, which are sorted by name.
+func newOverview(query url.Values, queues []*queue) *overview {
+	o := &overview{pager: newPager(query), AllProblems: query.Get("show") == "warnings"}
+	// Losses come first. Then each queue gets a line before any queue gets a second one.
+	var lost, first, rest []problem
+	rows := make([]row, len(queues))
+	for i, q := range queues {
+		problems := q.Problems()
+		rows[i] = row{q, len(problems)}
+		for i, p := range problems {
+			switch {
+			case p.Lost:
+				lost = append(lost, p)
+			case i == 0:
+				first = append(first, p)
+			default:
+				rest = append(rest, p)
+			}
+		}
+	}
+	problems := slices.Concat(lost, first, rest)
+	if o.AllProblems {
+		o.Problems = onPage(&o.pager, problems)
+		return o
+	}
+	o.Problems = problems[:min(len(problems), maxProblems)]
+	o.Hidden = len(problems) - len(o.Problems)
+
+	column, reversed := o.order()
+	if key := sortKeys[column]; key != nil {
+		slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(key(b), key(a)) })
+	}
+	if reversed {
+		slices.Reverse(rows)
+	}
+	if len(rows) == 1 { // the pages are those of its messages
+		o.from = 0
+	}
+	o.Rows = onPage(&o.pager, rows)
+	return o
+}
+
+func (o *overview) order() (column string, reversed bool) {
+	return strings.CutPrefix(cmp.Or(o.query.Get("sort"), "name"), "-")
+}
+
+// A heading is the head of a column, with a link that sorts by it.
+type heading struct {
+	Title, Class, Link string
+	Order              string // "ascending" or "descending" if the table is sorted by the column
+}
+
+// Heading returns the heading of a column.
+func (o *overview) Heading(column, title, class string) heading {
+	h := heading{Title: title, Class: class, Link: o.Link("sort", column)}
+	if current, reversed := o.order(); current == column {
+		h.Order = "descending"
+		if reversed != (column == "name") {
+			h.Order = "ascending"
+		}
+		if !reversed {
+			h.Link = o.Link("sort", "-"+column)
+		}
+	}
+	return h
+}

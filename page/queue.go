@@ -1,0 +1,137 @@
+package page
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A queue is a queue on the page.
+type queue struct {
+	memsqs.AnyQueue
+	Key  string // in the address of its page: the name, and a number if other queues have the same name
+	Name string
+
+	Config   memsqs.Config
+	Stats    memsqs.Stats
+	Now      time.Time
+	Activity activity
+
+	DeadLetters *queue   // the dead-letter queue; without a Key if it is not on the page
+	Sources     []*queue // the queues whose dead letters come here
+	IsDead      bool     // it is a dead-letter queue
+	Topics      []string // that feed it
+
+	durable bool // bodies may be in a file
+}
+
+// load returns the queues to show, sorted by name.
+func (h Handler) load() []*queue {
+	queues := make([]*queue, 0, len(h.Queues))
+	byIdentity := make(map[any]*queue)
+	for _, q := range h.Queues {
+		if id := identity(q); byIdentity[id] == nil {
+			byIdentity[id] = &queue{AnyQueue: q}
+			queues = append(queues, byIdentity[id])
+		}
+	}
+	for _, q := range queues {
+		q.update()
+	}
+	slices.SortStableFunc(queues, func(a, b *queue) int { return cmp.Compare(a.Name, b.Name) })
+	keys := make(map[string]int)
+	for _, q := range queues {
+		q.Key = q.Name
+		if keys[q.Name]++; keys[q.Name] > 1 || q.Name == "" {
+			q.Key = fmt.Sprintf("%s #%d", q.Name, keys[q.Name])
+		}
+		if dead := q.Config.DeadLetterQueue; dead != nil {
+			if q.DeadLetters = byIdentity[identity(dead)]; q.DeadLetters != nil {
+				q.DeadLetters.Sources = append(q.DeadLetters.Sources, q)
+			} else {
+				q.DeadLetters = &queue{AnyQueue: dead}
+				q.DeadLetters.update()
+			}
+		}
+	}
+	for _, q := range queues {
+		q.IsDead = q.hasDeadLetters()
+		if h.Topics != nil {
+			q.Topics = h.Topics(q.Name)
+		}
+	}
+	return queues
+}
+
+// identity returns the same value for a queue and for a struct that embeds it: its recorder. Two queues can only have the same
+// recorder if one has the configuration of the other.
+func identity(q memsqs.AnyQueue) any {
+	if r := recorderOf(q); r != nil {
+		return struct {
+			*recorder
+			name string
+		}{r, q.Config().Name}
+	}
+	return q
+}
+
+func (q *queue) update() {
+	q.Config = q.AnyQueue.Config()
+	q.Stats = q.AnyQueue.Stats()
+	q.Name = q.Stats.Name
+	q.Now = now(&q.Config)
+	q.durable = slices.ContainsFunc(q.Config.Journals, func(j memsqs.Journal) bool {
+		_, ok := j.(memsqs.Syncer)
+		return ok
+	})
+	if r := recorderOf(q.AnyQueue); r != nil {
+		q.Activity = r.activity(q.Now, q.Stats.Messages)
+	}
+}
+
+// Title returns the name of the queue to show.
+func (q *queue) Title() string {
+	if q == nil { // a dead-letter queue that was removed from the configuration a moment ago
+		return "the dead-letter queue"
+	}
+	return cmp.Or(q.Name, "(no name)")
+}
+
+// InFlight returns how many messages receivers have. For SQS, a retrying message is in flight too.
+func (q *queue) InFlight() int { return q.Stats.InFlight - q.Stats.Retrying }
+
+// counts returns the number of messages for each value of filter.Show that the queue counts itself.
+func (q *queue) counts() map[string]int {
+	s := &q.Stats
+	return map[string]int{"": s.Messages, "visible": s.Visible, "inflight": q.InFlight(), "retrying": s.Retrying, "delayed": s.Delayed}
+}
+
+// bytesToRead returns how much the queue may have to read from a file for the body of m.
+func (q *queue) bytesToRead(m *memsqs.Summary) int {
+	if q.durable {
+		return m.Size
+	}
+	return 0
+}
+
+// A chart has the points of the shapes that show the number of messages over time, 100 wide and 100 high.
+type chart struct{ Line, Area string }
+
+// Chart returns the chart of the queue, or nil if nothing is recorded.
+func (q *queue) Chart() *chart {
+	levels := q.Activity.Levels
+	if len(levels) == 0 {
+		return nil
+	}
+	top := max(1, slices.Max(levels))
+	x := func(i int) float64 { return float64(intervals-len(levels)+i) * 100 / (intervals - 1) }
+	var line strings.Builder
+	for i, level := range levels {
+		fmt.Fprintf(&line, "%.1f,%.1f ", x(i), 97-94*float64(level)/float64(top))
+	}
+	return &chart{line.String(), fmt.Sprintf("%.1f,100 %s100,100", x(0), line.String())}
+}

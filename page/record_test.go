@@ -1,0 +1,76 @@
+package page
+
+import (
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+// The recorder keeps the latest events, and knows how many messages there were.
+func TestRecorder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		Record(q)
+		Record(q)
+		require.Len(t, q.Config().Journals, 1)
+		r := recorderOf(q)
+		levels := func() []int { return r.activity(time.Now(), q.Stats().Messages).Levels }
+		require.Equal(t, []int{0}, levels())
+		for range maxEvents / 2 {
+			send(t, q, memsqs.SendInput{Body: "1"})
+			time.Sleep(time.Millisecond)
+		}
+		require.Equal(t, []int{5000, 5000}, levels())
+		require.NoError(t, q.Delete(t.Context(), receive(t, q)))
+		time.Sleep(intervalTime)
+		require.Equal(t, []int{5000, 4999, 4999}, levels())
+		require.NoError(t, q.Purge(t.Context()))
+		send(t, q, memsqs.SendInput{Body: "1"})
+		time.Sleep(intervalTime)
+		require.Equal(t, []int{1, 1}, levels())
+
+		all := func(*event) bool { return true }
+		events, since := r.recorded(maxEvents, all)
+		require.Len(t, events, maxEvents/2+4)
+		require.Equal(t, events[0].At, since)
+		first := events[0].ID
+		for range maxEvents / 2 {
+			send(t, q, memsqs.SendInput{Body: "1"})
+		}
+		events, since = r.recorded(maxEvents, all)
+		require.Len(t, events, maxEvents)
+		require.NotEqual(t, first, events[0].ID)
+		require.Equal(t, events[0].At, since)
+		time.Sleep(intervals * intervalTime)
+		require.Len(t, levels(), intervals)
+	})
+}
+
+// New queues take their shares from the older ones, which keep their latest events.
+func TestRecordWithin(t *testing.T) {
+	record := RecordWithin(100 * eventSize)
+	var queues []memsqs.AnyQueue
+	for range 20 {
+		q := newQueue(t, memsqs.Config{})
+		record(q)
+		for i := range 111 {
+			send(t, q, memsqs.SendInput{Body: strconv.Itoa(i)})
+		}
+		queues = append(queues, q)
+		total := 0
+		for _, q := range queues {
+			events, since := recorderOf(q).recorded(maxEvents, func(*event) bool { return true })
+			for i, e := range events {
+				require.Equal(t, strconv.Itoa(111-len(events)+i), e.Body)
+			}
+			require.Equal(t, events[0].At, since)
+			total += len(events)
+		}
+		require.InDelta(t, 70, total, 30)
+	}
+}

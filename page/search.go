@@ -1,0 +1,123 @@
+package page
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A search finds a text in other texts. It ignores case, the length of white space, and white space
+// around the punctuation of JSON, so that it finds what people copy from the page.
+type search struct {
+	text   []byte // normalized
+	buffer []byte // is used again, because a search can look at millions of texts
+}
+
+func newSearch(text string) *search {
+	text = strings.TrimSpace(invisible(text))
+	text = cmp.Or(strings.TrimSuffix(text, "…"), text) // from clip
+	return &search{text: normalize(nil, text)}
+}
+
+// in reports whether one of the texts matches. An empty search matches everything.
+func (s *search) in(texts ...string) bool {
+	if len(s.text) == 0 {
+		return true
+	}
+	for _, text := range texts {
+		s.buffer = normalize(slices.Grow(s.buffer[:0], len(text)), text)
+		if bytes.Contains(s.buffer, s.text) {
+			return true
+		}
+	}
+	return false
+}
+
+// inFields is like in, but a short search skips random ids: "17" would be in every tenth of them.
+func (s *search) inFields(fields ...string) bool {
+	return slices.ContainsFunc(fields, func(field string) bool {
+		isShort := 0 < len(s.text) && len(s.text) < 8
+		if isShort && len(field) >= 32 && strings.Trim(field, "-0123456789abcdefABCDEFGHIJKLMNOPQRSTUVWXYZ") == "" {
+			return false
+		}
+		return s.in(field)
+	})
+}
+
+// inMessage reports whether a message matches. It reads the body only if nothing else does.
+func (s *search) inMessage(m *memsqs.Summary) (bool, error) {
+	if s.inFields(m.ID, m.GroupID, m.DeduplicationID, m.DeadLetterSource, m.Failure.Error) {
+		return true, nil
+	}
+	for name, a := range m.Attributes() {
+		// Each dead letter has these names, so "count" or "letter" would find them all.
+		if s.inFields(a.StringValue) || !slices.Contains(deadLetterAttributes, name) && s.in(name) {
+			return true, nil
+		}
+	}
+	body, err := m.Body()
+	if errors.Is(err, memsqs.ErrMessageGone) {
+		return false, nil
+	}
+	return s.in(body), err
+}
+
+// normalize appends text to dst, in lower case and with white space only as one space between words.
+func normalize(dst []byte, text string) []byte {
+	afterWord, space := false, false
+	for _, r := range text {
+		switch {
+		case unicode.IsSpace(r):
+			space = afterWord
+		case r == '{', r == '}', r == '[', r == ']', r == ',', r == ':':
+			dst, afterWord, space = append(dst, byte(r)), false, false
+		default:
+			if space {
+				dst = append(dst, ' ')
+			}
+			dst, afterWord, space = utf8.AppendRune(dst, unicode.ToLower(r)), true, false
+		}
+	}
+	return dst
+}
+
+// A filter chooses messages, for a list and for an action on all messages of that list.
+type filter struct {
+	Show   string // "", "visible", "inflight", "retrying", "delayed", "failing" or "events"
+	Reason string // of dead letters, or ""
+	Find   string
+	search *search
+}
+
+func newFilter(query url.Values) filter {
+	find := strings.TrimSpace(query.Get("find"))
+	return filter{Show: query.Get("show"), Reason: query.Get("reason"), Find: find, search: newSearch(find)}
+}
+
+// matches reports whether the filter chooses a message of q.
+func (f *filter) matches(q *queue, m *memsqs.Summary) (bool, error) {
+	shown := true
+	switch f.Show {
+	case "visible":
+		shown = m.State == memsqs.Visible
+	case "inflight":
+		shown = m.State == memsqs.InFlight && !m.Retrying
+	case "retrying":
+		shown = inBackoff(m)
+	case "delayed":
+		shown = m.State == memsqs.Delayed
+	case "failing":
+		shown = m.ReceiveCount >= manyReceives || m.Failure.Error != ""
+	}
+	if !shown || f.Reason != "" && q.reason(m) != f.Reason {
+		return false, nil
+	}
+	return f.search.inMessage(m)
+}

@@ -1,0 +1,133 @@
+package page
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// send sends a message.
+func (v *view) send(r *http.Request) error {
+	q := v.Queue
+	// Browsers send line breaks as CR LF.
+	value := func(name string) string { return strings.ReplaceAll(r.PostFormValue(name), "\r\n", "\n") }
+	in := memsqs.SendInput{Body: restoreLineBreaks(value("body"), value("breaks")), GroupID: value("group"), DeduplicationID: value("deduplication"), Attributes: make(map[string]memsqs.Attribute)}
+	v.Draft = r.PostForm // until the message has been sent
+	if q.FIFO() && in.DeduplicationID == "" {
+		in.DeduplicationID = text.NewUUID()
+	}
+	for line := range strings.Lines(value("attributes")) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, "=")
+		if !ok {
+			return fmt.Errorf("the attribute is %q; it must have a name and a value, as in colour=red", line)
+		}
+		name, dataType, _ := strings.Cut(name, ":")
+		a := memsqs.Attribute{DataType: cmp.Or(strings.TrimSpace(dataType), "String"), StringValue: strings.TrimSpace(value)}
+		if strings.HasPrefix(a.DataType, "Binary") {
+			var err error
+			if a.BinaryValue, err = base64.StdEncoding.DecodeString(a.StringValue); err != nil {
+				return fmt.Errorf("the attribute is %q; a Binary must be in base64", line)
+			}
+			a.StringValue = ""
+		} else if strings.HasPrefix(a.StringValue, `"`) { // as copyOf writes it
+			if unquoted, err := strconv.Unquote(a.StringValue); err == nil {
+				a.StringValue = unquoted
+			}
+		}
+		in.Attributes[strings.TrimSpace(name)] = a
+	}
+	if delay := value("delay"); delay != "" {
+		d, err := parseDuration(delay)
+		if err != nil {
+			return err
+		}
+		in.Delay = &d
+	}
+	sent, err := q.Send(r.Context(), in)
+	if err != nil {
+		return err
+	}
+	v.Draft = nil
+	v.Done = "The message has been sent. Its id is " + sent.MessageID + "."
+	return nil
+}
+
+// copyOf returns what the Send form contains for a copy of a message, which can be in any queue.
+func (v *view) copyOf(id string) url.Values {
+	for _, q := range v.Queues {
+		found := q.find(id)
+		if found == nil {
+			continue
+		}
+		m, err := found.Load()
+		if err != nil {
+			v.report(err)
+			return nil
+		}
+		var attributes strings.Builder
+		for _, name := range slices.Sorted(maps.Keys(m.Attributes)) {
+			if slices.Contains(deadLetterAttributes, name) {
+				continue
+			}
+			a := m.Attributes[name]
+			if a.DataType != "String" {
+				name += ":" + a.DataType
+			}
+			value := a.StringValue + base64.StdEncoding.EncodeToString(a.BinaryValue)
+			if value != strings.TrimSpace(value) || strings.ContainsAny(value, "\r\n") || strings.HasPrefix(value, `"`) {
+				value = strconv.Quote(value) // so that it stays one line, and one attribute
+			}
+			fmt.Fprintf(&attributes, "%s=%s\n", name, value)
+		}
+		return url.Values{"original": {q.Title()}, "body": {m.Body}, "breaks": {lineBreaks(m.Body)}, "group": {m.GroupID}, "attributes": {attributes.String()}}
+	}
+	v.report(errGone)
+	return nil
+}
+
+// lineBreaks returns a letter for each line break of a body: n for LF, r for CR, and b for both.
+// The form carries these letters, because a browser makes all line breaks alike.
+func lineBreaks(body string) string {
+	var letters []byte
+	for i := 0; i < len(body); i++ {
+		switch {
+		case strings.HasPrefix(body[i:], "\r\n"):
+			letters = append(letters, 'b')
+			i++
+		case body[i] == '\r':
+			letters = append(letters, 'r')
+		case body[i] == '\n':
+			letters = append(letters, 'n')
+		}
+	}
+	return string(letters)
+}
+
+// restoreLineBreaks replaces each LF of a body by its original line break. If the number of lines
+// has changed, it uses the original's most frequent line break.
+func restoreLineBreaks(body, letters string) string {
+	if n := strings.Count(body, "\n"); n != len(letters) {
+		usual := slices.MaxFunc([]string{"n", "b", "r"}, func(a, b string) int { return strings.Count(letters, a) - strings.Count(letters, b) })
+		letters = strings.Repeat(usual, n)
+	}
+	breaks := map[byte]string{'b': "\r\n", 'r': "\r"}
+	var restored strings.Builder
+	for _, letter := range []byte(letters) {
+		var line string
+		line, body, _ = strings.Cut(body, "\n")
+		restored.WriteString(line + cmp.Or(breaks[letter], "\n"))
+	}
+	return restored.String() + body
+}

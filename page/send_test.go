@@ -1,0 +1,69 @@
+package page
+
+import (
+	"html/template"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+// The Send form can start with the content of a message, and keeps its content if a send fails.
+func TestEditAndSendAgain(t *testing.T) {
+	dead := newQueue(t, memsqs.Config{Name: "dead"})
+	q := newQueue(t, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 1, VisibilityTimeout: new(time.Duration(0))})
+	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+	attributes := map[string]memsqs.Attribute{
+		"colour": {DataType: "String", StringValue: "red=1"},
+		"count":  {DataType: "Number.int", StringValue: "5"},
+		"key":    {DataType: "Binary", BinaryValue: []byte{0, 255}},
+		"lines":  {DataType: "String", StringValue: " 1\r\ncolour=blue\n"},
+		"quoted": {DataType: "String", StringValue: `"\n"`},
+	}
+	id := send(t, q, memsqs.SendInput{Body: "\n</textarea>", GroupID: "g", Attributes: attributes})
+	receive(t, q)
+	_, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
+	require.NoError(t, err)
+	require.Contains(t, serve(h, "queue=dead&message="+id, nil).Body.String(), "?queue=orders&amp;copy="+id+"#send")
+
+	form := (&view{Queues: h.load()}).copyOf(id)
+	page := serve(h, "queue=orders&copy="+id, nil).Body.String()
+	for _, name := range []string{"body", "group", "attributes"} {
+		require.Contains(t, page, template.HTMLEscapeString(form.Get(name)))
+	}
+	require.Contains(t, read(t, h, "queue=orders&copy="+id, nil), "The original message stays in the queue dead")
+	form.Set("action", "send")
+	form.Set("delay", "soon")
+	require.Contains(t, serve(h, "queue=orders", form).Body.String(), "&lt;/textarea&gt;")
+	form.Del("delay")
+	require.NotContains(t, serve(h, "queue=orders", form).Body.String(), "&lt;/textarea&gt;</textarea>")
+	m := q.Peek(1)[0]
+	require.Equal(t, []any{"\n</textarea>", "g", attributes}, []any{m.Body, m.GroupID, m.Attributes})
+	require.Contains(t, read(t, h, "queue=orders&copy=none", nil), "That did not work: the message is gone")
+}
+
+// A copy keeps the line breaks of the original, and loses the reason of its failure.
+func TestCopyOfDeadLetter(t *testing.T) {
+	for _, test := range []struct{ original, fromBrowser, want string }{
+		{"a\r\nb\nc\rd\n\r", "A\r\nb\r\nc\r\nd\r\n\r\n", "A\r\nb\nc\rd\n\r"},
+		{"a\r\nb\r\n", "a\r\nb\r\nc\r\n", "a\r\nb\r\nc\r\n"},
+		{"a\nb\nc\r\n", "a\r\nb", "a\nb"},
+		{"a", "a\r\nb", "a\nb"},
+	} {
+		q, dead := newQueue(t, memsqs.Config{Name: "q"}), newQueue(t, memsqs.Config{Name: "dead"})
+		h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+		id := deadLetter(t, q, dead, test.original, "no stock")
+		require.Contains(t, serve(h, "queue=dead&message="+id, nil).Body.String(), "?queue=q&amp;copy="+id)
+		form := (&view{Queues: h.load()}).copyOf(id)
+		form.Set("action", "send")
+		form.Set("body", test.fromBrowser)
+		read(t, h, "queue=q", form)
+		m := q.Peek(1)[0]
+		require.Equal(t, test.want, m.Body)
+		require.Equal(t, []string{"kind"}, slices.Collect(maps.Keys(m.Attributes)))
+	}
+}
