@@ -17,6 +17,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/stretchr/testify/require"
 
+	"github.com/memsqs/memsqs/awssqs/awssqstest"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
@@ -56,8 +57,7 @@ func subscribe(t *testing.T, cfg aws.Config, topic *string, name string, attribu
 
 func TestInABubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, cfg := newServer(t)
-		publishAndReceive(t, cfg)
+		publishAndReceive(t, awssqstest.Config(t))
 	})
 }
 
