@@ -62,9 +62,9 @@ func TestDeduplicationAtTheTopic(t *testing.T) {
 			return r.get("MessageId") + r.get("SequenceNumber")
 		}
 		first := publish("g")
-		time.Sleep(5*time.Minute - 1)
+		time.Sleep(5*time.Minute - time.Nanosecond)
 		assert.Equal(t, first, publish("h"))
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		second := publish("g")
 		assert.NotEqual(t, first, second)
 		c.call("PublishBatch", batch(ordered("b"), ordered("b"))...)
