@@ -144,6 +144,17 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.Equal(t, 10, s.send(10, 1))
 		require.Equal(t, 10, s.drain())
 	})
+	t.Run("many subscribers", func(t *testing.T) {
+		s := startSmall(t, program)
+		const topic = "&TopicArn=arn:aws:sns:us-east-1:000000000000:t"
+		s.post(t.Context(), "", "Action=CreateTopic&Name=t")
+		for i := range 50 {
+			s.post(t.Context(), "CreateQueue", fmt.Sprintf(`{"QueueName":"%d"}`, i))
+			s.post(t.Context(), "", fmt.Sprint("Action=Subscribe&Protocol=sqs", topic, "&Endpoint=arn:aws:sqs:us-east-1:000000000000:", i))
+		}
+		publish := same("Action=Publish" + topic + "&Message=" + strings.Repeat("m", 200_000))
+		require.InDelta(t, 3, s.repeat(100, "", publish, "MessageId"), 2)
+	})
 	t.Run("long polls", func(t *testing.T) {
 		s := startSmall(t, program, "-queue", "empty", "-manual-clock")
 		sent := s.send(500, 100<<10)
