@@ -57,7 +57,7 @@ func (b *budget) take(ctx context.Context, n int64) (release func(), stalled boo
 	}), stalled
 }
 
-// hold takes bytes of a budget until the reply is written, in place of those that the call has.
+// hold takes bytes of a budget until the reply is written. It first releases the earlier bytes.
 func (c *call) hold(b *budget, n int64) (stalled bool) {
 	c.release()
 	c.release, stalled = b.take(c.Context(), n)

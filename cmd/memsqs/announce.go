@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
 )
@@ -42,6 +43,21 @@ func (c *config) takeInventory(server *sqshttp.Server, topics *snshttp.Server, r
 		}
 	}
 	return inv, nil
+}
+
+// warnOfHidden warns of messages in the data file that no client can receive.
+func (c *config) warnOfHidden(store *durable.Store) {
+	for _, q := range store.Queues() {
+		if !q.Open && q.Messages > 0 { // a Go program has created it
+			c.warnf("%s also has the queue %q, messages: %d; to serve it, use -queue or -config", c.dataFile, q.Name, q.Messages)
+		}
+		if q.Expired > 0 {
+			c.warnf("queue %s, expired messages: %d; if the clock or MessageRetentionPeriod is wrong, correct it within a day", q.Name, q.Expired)
+		}
+		if q.Damaged > 0 {
+			c.warnf("queue %s, damaged messages: %d; they are in the table damaged of %s", q.Name, q.Damaged, c.dataFile)
+		}
+	}
 }
 
 // announce prints how to use the endpoint.

@@ -22,6 +22,7 @@ type config struct {
 	configFiles []string
 	verifyFile  string
 	dataFile    string
+	setAside    bool
 	manualClock bool
 	control     bool
 	relaxed     bool
@@ -77,6 +78,7 @@ func (c *config) flags() *flag.FlagSet {
 	}
 	fileVar(&c.verifyFile, "verify", "signatures are not checked")
 	fileVar(&c.dataFile, "data", "messages are lost when memsqs stops")
+	flags.BoolVar(&c.setAside, "set-aside-damaged", false, "")
 	flags.BoolVar(&c.manualClock, "manual-clock", false, "")
 	flags.BoolVar(&c.control, "control", false, "")
 	flags.BoolVar(&c.relaxed, "relaxed", false, "")
@@ -105,6 +107,9 @@ func (c *config) check() error {
 	}
 	if c.dataFile != "" && c.manualClock {
 		return errors.New("-data and -manual-clock cannot be used together")
+	}
+	if c.setAside && c.dataFile == "" {
+		return errors.New("-set-aside-damaged needs -data")
 	}
 	if c.maxMemory < 64 {
 		return fmt.Errorf("-max-memory is %d; it must be at least 64 (MiB)", c.maxMemory)

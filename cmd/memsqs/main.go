@@ -71,15 +71,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 2
 	}
 
+	debug.SetMemoryLimit(c.maxMemory << 20)
+	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: c.logLevel}))
 	var store *durable.Store
 	if c.dataFile != "" {
-		if store, err = durable.Open(c.dataFile, durable.Options{KeepInFlight: true}); err != nil {
-			fmt.Fprintf(stderr, "memsqs: -data: %v\n", err)
+		opts := durable.Options{KeepInFlight: true, BodyCache: c.maxMemory << 20 / 8, SetAsideDamaged: c.setAside, Logger: log}
+		if store, err = durable.Open(c.dataFile, opts); err != nil {
+			fmt.Fprintf(stderr, "memsqs: %v\n", dataError{err})
 			return 1
 		}
 		defer store.Close()
 	}
-	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: c.logLevel}))
 	server, inv, err := newServer(c, store, log)
 	if err != nil {
 		fmt.Fprintf(stderr, "memsqs: %v\n", err)
@@ -149,15 +151,16 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 	if c.control {
 		opts.OnAdd = page.RecordWithin(c.maxMemory << 20 / 16)
 	}
-	debug.SetMemoryLimit(c.maxMemory << 20)
 	if c.manualClock {
 		opts.Clock = memsqs.NewManualClock(time.Now())
 	}
 	server := sqshttp.NewServer(opts)
 	if store != nil {
-		if err := server.Restore(store); err != nil {
+		configured := c.queues
+		if err := server.Restore(retainingStore{store, &configured}); err != nil {
 			return nil, nil, dataError{err}
 		}
+		configured.members = nil // a queue that a client creates later has the client's retention
 	}
 	restored := server.Queues()
 	if err := createQueues(server, c.queues.members); err != nil {
@@ -171,6 +174,9 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 		return nil, nil, err
 	}
 	inv, err := c.takeInventory(server, topics, restored)
+	if store != nil {
+		c.warnOfHidden(store)
+	}
 	maps.Copy(opts.Verify, c.keys) // last, because the calls above are not signed
 	return server, inv, err
 }
@@ -178,4 +184,10 @@ func newServer(c *config, store *durable.Store, log *slog.Logger) (*sqshttp.Serv
 // A dataError says that the program cannot use the file of -data.
 type dataError struct{ cause error }
 
-func (e dataError) Error() string { return "-data: " + e.cause.Error() }
+func (e dataError) Error() string {
+	text := "-data: " + e.cause.Error()
+	if errors.Is(e.cause, durable.ErrDamaged) {
+		text += "\nTo go on without the damaged messages, start memsqs with -set-aside-damaged."
+	}
+	return text
+}

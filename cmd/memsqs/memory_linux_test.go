@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -173,5 +174,12 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.InDelta(t, 35, sent, 15)
 		require.Equal(t, sent, s.drain())
 		require.Eventually(t, func() bool { return s.send(1, 1<<20) == 1 }, time.Minute, 100*time.Millisecond)
+	})
+	file := filepath.Join(t.TempDir(), "queues.db")
+	t.Run("filling a file", func(t *testing.T) {
+		require.Equal(t, 150, startSmall(t, program, "-data", file, "-control").send(150, 1<<20))
+	})
+	t.Run("draining it after a kill", func(t *testing.T) {
+		require.Equal(t, 150, startSmall(t, program, "-data", file, "-control").drain())
 	})
 }

@@ -7,9 +7,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -96,6 +100,31 @@ func setRedrivePolicy(server *sqshttp.Server, q *node) error {
 	}
 	_, err := callSQS(server, "SetQueueAttributes", queueInput{QueueUrl: q.name, Attributes: map[string]string{m.name: redrivePolicy(m.text)}})
 	return at(err, m.name)
+}
+
+// A retainingStore opens a restored queue with the retention of the configuration, if that is
+// longer. The store decides at opening which messages have expired; createQueues comes too late.
+type retainingStore struct {
+	*durable.Store
+	queues *node // of the configuration; has no members after the start
+}
+
+func (s retainingStore) Queue(cfg memsqs.Config) (*memsqs.Queue, error) {
+	return s.Store.Queue(s.retain(cfg))
+}
+
+func (s retainingStore) FIFOQueue(cfg memsqs.Config) (*memsqs.FIFOQueue, error) {
+	return s.Store.FIFOQueue(s.retain(cfg))
+}
+
+func (s retainingStore) retain(cfg memsqs.Config) memsqs.Config {
+	if q := s.queues.member(cfg.Name); q != nil && q.member("MessageRetentionPeriod") != nil {
+		// createQueues reports a wrong value.
+		if n, _ := strconv.Atoi(asText(q.member("MessageRetentionPeriod").text)); 0 < n && n <= 1_209_600 {
+			cfg.Retention = max(cfg.Retention, time.Duration(n)*time.Second)
+		}
+	}
+	return cfg
 }
 
 // keptAttributes returns the attributes of a restored queue that neither have their default nor
