@@ -35,7 +35,8 @@ func (l *lease) startClock(now instant) {
 	l.began, l.overdue, l.flush = now, false, nil
 	if l.run.HandlerTimeout > 0 {
 		l.timeoutAt = now.add(l.timeLeft)
-		l.parent.deadline.Store(new(time.Now().Add(l.timeLeft)))
+		wall := time.Now()
+		l.parent.deadline.Store(new(wall.Add(l.timeoutAt.sub(l.run.instantOf(wall)))))
 	}
 	if stop := &l.run.stop; stop.begun && now >= stop.graceEnd && l.lateEnd == 0 {
 		l.lateEnd = now.add(lateGrace)

@@ -217,7 +217,7 @@ func (c *Consumer) Drain(ctx context.Context) error {
 	switch q := c.Queue.(type) {
 	case interface{ Stats() memsqs.Stats }:
 		d.exact = true
-		d.count = func(context.Context) (int, error) { return q.Stats().Messages, nil }
+		d.count = func(context.Context) (int, error) { return q.Stats().Messages, closedError(q) }
 	case interface {
 		Stats(context.Context) (memsqs.Stats, error)
 	}:

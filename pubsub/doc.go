@@ -51,7 +51,11 @@
 //     stop, that poll can take messages, which come back after the VisibilityTimeout. They have
 //     used up a receive, as after a lost answer from a standard queue. So allow at least two.
 //   - If the process dies or the visibility timeout ends during a last attempt, the queue makes the
-//     dead letter itself, without a reason. The Consumer reports a lost lease if it still runs.
+//     dead letter itself, without [DeadLetterReason]. The Consumer reports a lost lease if it still runs.
+//   - A message with ten attributes, or of the largest size, has no room for a reason. The hook and
+//     the log still have the error.
+//   - A handler that never returns blocks its FIFO group. The next message then uses up a receive
+//     every 12 hours.
 //   - A message can expire while it waits in the queue, for example behind its FIFO group or during
 //     a pause. Watch the age of the oldest message.
 //

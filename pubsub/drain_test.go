@@ -87,3 +87,11 @@ func TestDrainNeedsStats(t *testing.T) {
 	c := &pubsub.Consumer{Queue: &tap{Receiver: newQueue(t, memsqs.Config{})}, Handler: newJournal().sleeper(0)}
 	require.ErrorContains(t, c.Drain(t.Context()), "method Stats")
 }
+
+func TestDrainOfAClosedQueueFails(t *testing.T) {
+	q := newQueue(t, memsqs.Config{})
+	require.NoError(t, q.Close())
+	c := &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}
+	c.Pause(math.MaxInt64) // so that no receive sees it
+	require.ErrorIs(t, c.Drain(t.Context()), memsqs.ErrClosed)
+}

@@ -292,3 +292,23 @@ func ExampleTopic() {
 	// billing has paid
 	// billing has refund.partial
 }
+
+func ExampleRetryAfter() {
+	queue, _ := memsqs.NewQueue(memsqs.Config{})
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	queue.Send(ctx, memsqs.SendInput{Body: "welcome mail"})
+
+	consumer := pubsub.Consumer{
+		Queue: queue,
+		Handler: func(context.Context, memsqs.Message) error {
+			return pubsub.RetryAfter(10*time.Minute, errors.New("429 Too Many Requests"))
+		},
+		Hooks: pubsub.Hooks{Released: func(m memsqs.Message, after time.Duration) {
+			fmt.Println(m.Body, "comes back in", after)
+			stop()
+		}},
+	}
+	consumer.Run(ctx)
+	// Output: welcome mail comes back in 10m0s
+}

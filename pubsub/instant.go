@@ -6,7 +6,7 @@ import (
 )
 
 // An instant is a time on the monotonic clock. Zero means that there is none. A run compares many
-// times for each message, and with time.Time it is a quarter slower in BenchmarkConsumer.
+// times for each message, and BenchmarkConsumer shows the cost of time.Time.
 type instant int64
 
 // origin is the instant of Consumer.epoch. It keeps real instants far from zero.
@@ -23,6 +23,9 @@ func (c *Consumer) readClock() instant {
 
 // clock returns the current instant. c.mu need not be held.
 func (c *Consumer) clock() instant { return origin.add(time.Since(c.epoch)) }
+
+// instantOf converts a result of time.Now.
+func (c *Consumer) instantOf(t time.Time) instant { return origin.add(t.Sub(c.epoch)) }
 
 // add does not overflow, because users write math.MaxInt64 for "forever".
 func (t instant) add(d time.Duration) instant { return t + min(instant(d), math.MaxInt64-max(t, 0)) }

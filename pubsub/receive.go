@@ -161,7 +161,7 @@ func (v *receiver) waitTime() time.Duration {
 	// If the queue has another clock, the lease counts from the start of the wait.
 	wait := min(cmp.Or(r.WaitTime, maxWaitTime), r.leases.length*2/3)
 	switch {
-	case r.drain != nil && !r.drain.exact:
+	case r.drain != nil && !isInProcess(r.Queue):
 		return min(wait, drainPoll)
 	case v.running > 0:
 		return min(wait, time.Second) // so that an empty queue soon has only one receive
@@ -264,7 +264,7 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 			return all, err
 		}
 		wall := time.Now()
-		now := origin.add(wall.Sub(r.epoch))
+		now := r.instantOf(wall)
 		c.waited = c.waited || wall.Sub(msgs[0].SentAt) < now.sub(c.began)
 		if r.Hooks.Received != nil && r.stop.calls.Err() == nil {
 			r.Hooks.Received(msgs, now.sub(began))

@@ -13,6 +13,8 @@ import (
 //	receive.go     when to receive, and how much       promises 2 and 7
 //	lease.go       a message and all its deadlines     promise 4
 //	handler.go     starts and ends handlers            promises 1, 2 and 6
+//	attempt.go     the context and times of a handler  promise 4
+//	throttle.go    Pause and Rate
 //	batch.go       one call for many messages          promise 1
 //	failure.go     what follows a failed attempt       promise 3
 //	deadletter.go  makes dead letters                  promise 3
@@ -20,6 +22,8 @@ import (
 //	calls.go       batches and repeats those calls     promise 7
 //	stop.go        ends a run                          promise 5
 //	drain.go       knows when nothing is left          promise 5
+//
+// Promise 8 is in send.go and order.go.
 //
 // Consumer.mu guards all parts, and their methods need it unless they say otherwise. Handlers,
 // hooks and calls to a queue run without it.
