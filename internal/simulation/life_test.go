@@ -1,0 +1,221 @@
+package simulation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// settings are those of one life.
+type settings struct {
+	length    time.Duration // until the stop
+	retention time.Duration
+	attempts  int
+	runs      int
+	drain     bool
+	healthy   bool // no new messages, and nothing fails
+	crashes   bool
+	countsLag bool
+
+	concurrency, maxCalls, batchSize               int
+	visibility, timeout, grace, backoff, batchWait time.Duration
+	rate                                           pubsub.Rate
+}
+
+func (s *settings) lease() time.Duration { return cmp.Or(s.visibility, 30*time.Second) }
+
+func (s *settings) handlers() int { return cmp.Or(s.concurrency, 10) }
+
+// backoffAt is the Backoff of the Consumer.
+func (s *settings) backoffAt(receives int) time.Duration { return s.backoff * time.Duration(receives) }
+
+func (w *world) drawSettings(before *settings) settings {
+	d := w.dice
+	s := settings{
+		attempts: pick(d, 1, 1, 2, 3, 25), runs: pick(d, 1, 1, 1, 2), drain: d.oneIn(4),
+		concurrency: pick(d, 0, 1, 2, 3, 25, 1000), maxCalls: pick(d, 0, 1, 3),
+		visibility: pick(d, 0, d.between(time.Second, time.Minute), d.between(time.Second, 12*time.Hour)),
+		crashes:    w.kind == file && d.oneIn(2),
+	}
+	// The number of calls bounds the length of a life, so that a seed stays cheap.
+	polls := min(s.lease()/3, 20*time.Second)
+	switch {
+	case w.kind == sdk && s.drain:
+		s.length = 12 * time.Second
+	case w.kind == sdk:
+		s.length = 15 * polls
+	case s.drain:
+		s.length = min(200*polls, 2*time.Minute)
+	case w.kind == file:
+		s.length = min(5*s.lease(), 1000*polls)
+	default:
+		s.length = min(30*s.lease(), 4000*polls)
+	}
+	s.length = d.upTo(s.length)
+	s.timeout = pick(d, 0, d.upTo(s.length/2))
+	s.grace = pick(d, 0, -1, d.upTo(s.length))
+	s.backoff = pick(d, 0, d.upTo(s.length/4), d.upTo(s.length/4), d.upTo(13*time.Hour))
+	if d.oneIn(3) {
+		s.batchSize, s.batchWait = pick(d, 1, 2, 4, 100), pick(d, 0, d.upTo(s.length), d.upTo(s.length), day)
+	}
+	if d.oneIn(4) {
+		s.rate = pubsub.Rate{Messages: pick(d, 1, 2, 12), Per: d.upTo(s.length)}
+	}
+	s.retention = pick(d, 4*day, d.between(time.Minute, 14*day), time.Minute+d.moment(s.length)).Truncate(time.Second)
+	if before != nil && !d.oneIn(4) {
+		s.retention, s.attempts = before.retention, before.attempts
+	}
+	s.countsLag = w.kind == sdk && before == nil && s.runs == 1 && d.oneIn(2)
+	return s
+}
+
+// A life is a process from its start to its stop or crash.
+type life struct {
+	settings
+	w        *world
+	consumer *pubsub.Consumer
+	killed   chan struct{} // closed by a crash
+
+	began, stopped, crashed time.Duration
+	clockStep               time.Duration // after this life
+	backlog                 []*message    // in the queue when the Consumer starts
+	pauses                  []span
+	returns                 []runResult
+	warnings                int // of the dead-letter queue's retention
+}
+
+type runResult struct {
+	at  time.Duration
+	err error
+}
+
+func (l *life) graceEnd() time.Duration { return l.stopped + max(0, cmp.Or(l.grace, 20*time.Second)) }
+
+func (w *world) live(s settings) {
+	l := &life{settings: s, w: w, began: w.now(), killed: make(chan struct{})}
+	l.record(func() {
+		w.lives = append(w.lives, l)
+		w.note("life %+v", s)
+		w.net.plan(l)
+	})
+	w.open(l)
+	l.newConsumer()
+
+	ctx, stop := context.WithCancel(context.Background())
+	var senders, runs sync.WaitGroup
+	if !s.healthy {
+		l.send(ctx, &senders)
+		synctest.Wait()
+	}
+	l.record(func() {
+		l.backlog = slices.DeleteFunc(slices.Clone(w.messages), func(m *message) bool { return m.sent == 0 || m.left != 0 || m.setAside })
+	})
+	for range s.runs {
+		runs.Go(func() {
+			run := l.consumer.Run
+			if s.drain {
+				run = l.consumer.Drain
+			}
+			err := run(ctx)
+			l.record(func() {
+				l.returns = append(l.returns, runResult{w.now(), err})
+				w.note("Run returns %v", err)
+			})
+		})
+	}
+	l.operate(ctx, &senders)
+	if s.crashes {
+		synctest.Wait()
+		w.crash()
+	}
+	l.record(func() {
+		l.stopped = w.now()
+		w.note("stop; crash: %t", s.crashes)
+		if s.crashes {
+			l.crashed = w.now()
+			close(l.killed)
+		}
+	})
+	stop()
+	runs.Wait()
+	senders.Wait()
+	w.closeStore()
+}
+
+func (l *life) newConsumer() {
+	c := &pubsub.Consumer{
+		Handler: l.handler(), Hooks: l.hooks(), Logger: slog.New(logRecorder{slog.DiscardHandler, l}),
+		Concurrency: l.concurrency, MaxCalls: l.maxCalls, Rate: l.rate,
+		VisibilityTimeout: l.visibility, HandlerTimeout: l.timeout, Grace: l.grace, Backoff: l.backoffAt,
+	}
+	var dead pubsub.Sender
+	if c.Queue, dead = l.w.net.connect(l); l.w.consumerPolicy {
+		c.DeadLetterQueue, c.MaxReceiveCount = dead, l.attempts
+	}
+	l.consumer = c
+}
+
+// operate sends, pauses and resumes at random moments, until the life is over.
+func (l *life) operate(ctx context.Context, senders *sync.WaitGroup) {
+	w, d := l.w, l.w.dice
+	var moments []time.Duration
+	for i := d.IntN(8); i > 0 && !l.healthy; i-- {
+		moments = append(moments, l.began+d.moment(l.length))
+	}
+	for slices.Sort(moments); len(moments) > 0; moments = moments[1:] {
+		time.Sleep(moments[0] - w.now())
+		synctest.Wait()
+		l.checkBusy()
+		switch d.IntN(6) {
+		case 0, 1:
+			pause := d.upTo(l.length)
+			l.record(func() {
+				l.pauses = append(l.pauses, span{w.now(), w.now() + pause})
+				w.note("pause for %v", pause)
+			})
+			l.consumer.Pause(pause)
+			if end := w.now() + pause; end < l.began+l.length { // to see that the pause ends in time
+				moments = append(moments, end)
+				slices.Sort(moments)
+			}
+		case 2:
+			l.record(func() {
+				for i := range l.pauses {
+					l.pauses[i].to = min(l.pauses[i].to, w.now())
+				}
+				w.note("resume")
+			})
+			l.consumer.Resume()
+		default:
+			l.send(ctx, senders)
+		}
+	}
+	time.Sleep(l.began + l.length - w.now())
+}
+
+// send sends some messages in the background, because they may have to wait for room.
+func (l *life) send(ctx context.Context, senders *sync.WaitGroup) {
+	w := l.w
+	in := make([]memsqs.SendInput, pick(w.dice, 1, 1, 2, 3, 4, 12))
+	l.record(func() {
+		for i := range in {
+			m := &message{number: len(w.messages), group: fmt.Sprint("g", w.dice.IntN(w.groups))}
+			w.messages = append(w.messages, m)
+			in[i] = memsqs.SendInput{Body: fmt.Sprintf("%0*d", 1+m.number%3*150, m.number), GroupID: m.group}
+		}
+	})
+	p := pubsub.Publisher{Queue: w.queue}
+	senders.Go(func() {
+		if _, err := p.PublishAll(ctx, in); err != nil && ctx.Err() == nil {
+			w.broken(8, "PublishAll did not wait for room: %v", err)
+		}
+	})
+}

@@ -1,0 +1,186 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// A message has the events of one message. Its body is its number, padded to different lengths.
+// A zero time means "not yet".
+type message struct {
+	number     int
+	id, group  string
+	sent       time.Duration
+	deliveries []*delivery
+
+	left     time.Duration // the queue
+	leftBy   memsqs.Event
+	setAside bool // it was past its retention at the latest start
+
+	dead   time.Duration // when it first came into the dead-letter queue
+	reason string
+}
+
+// A delivery has the events of one receive of a message.
+type delivery struct {
+	message  *message
+	life     *life
+	receives int
+
+	// From the queue's journal.
+	taken, hiddenUntil, expires time.Duration
+
+	// From the handler.
+	entered, exited time.Duration
+	try             *try
+	result
+
+	// From the hooks and the log.
+	arrived, deadLettered, ended time.Duration
+	ends                         []string // "deleted", "released" or "lost"
+	releasedFor                  time.Duration
+	errorLogged                  bool
+}
+
+func (d *delivery) String() string { return fmt.Sprintf("m%d#%d", d.message.number, d.receives) }
+
+func (d *delivery) is(end string) bool { return slices.Contains(d.ends, end) }
+
+func (m *message) latest() *delivery {
+	if len(m.deliveries) == 0 {
+		return nil
+	}
+	return m.deliveries[len(m.deliveries)-1]
+}
+
+func (w *world) deliveries() (all []*delivery) {
+	for _, m := range w.messages {
+		all = append(all, m.deliveries...)
+	}
+	return all
+}
+
+func numberOf(m memsqs.Message) int {
+	n, _ := strconv.Atoi(m.Body)
+	return n
+}
+
+// note adds a line for the flag -record. w.mu must be held while a life runs.
+func (w *world) note(format string, args ...any) {
+	if *printRecord {
+		w.events = append(w.events, fmt.Sprintf("%v %.500s", w.now(), fmt.Sprintf(format, args...)))
+	}
+}
+
+// record changes the record, unless the process has crashed.
+func (l *life) record(change func()) {
+	l.w.mu.Lock()
+	defer l.w.mu.Unlock()
+	if l.crashed == 0 {
+		change()
+	}
+}
+
+// update changes the record of a received message.
+func (l *life) update(m memsqs.Message, what string, change func(*delivery)) {
+	l.record(func() {
+		d := l.w.messages[numberOf(m)].deliveries[m.ReceiveCount-1]
+		l.w.note("%v %s", d, what)
+		change(d)
+	})
+}
+
+// Write records what the queues have really done.
+func (w *world) Write(c *memsqs.Change) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l, m, now := w.lives[len(w.lives)-1], w.messages[numberOf(c.Message.Message)], w.now()
+	if l.crashed != 0 {
+		return nil
+	}
+	hiddenUntil := now + max(0, c.Message.InvisibleUntil.Sub(c.Time))
+	w.note("m%d#%d of %s: %s in %s, until %v", m.number, c.Message.ReceiveCount, m.group, c.Event, c.Queue, hiddenUntil)
+	if c.Queue == w.name("dead") {
+		if m.dead == 0 {
+			m.dead, m.reason = now, c.Message.Attributes[pubsub.DeadLetterReason].StringValue
+		}
+		return nil
+	}
+	switch c.Event {
+	case memsqs.EventSent:
+		m.id, m.sent = c.Message.ID, now
+	case memsqs.EventReceived:
+		if c.Message.ReceiveCount > len(m.deliveries) { // otherwise, a receive is repeated
+			age := c.Age - c.Message.Position.Stored
+			m.deliveries = append(m.deliveries, &delivery{message: m, life: l, receives: c.Message.ReceiveCount, taken: now, expires: now + l.retention - age})
+		}
+		m.latest().hiddenUntil = hiddenUntil
+	case memsqs.EventVisibilityChanged:
+		m.latest().hiddenUntil = hiddenUntil
+	case memsqs.EventDeleted, memsqs.EventMoved, memsqs.EventExpired:
+		m.left, m.leftBy = now, c.Event
+	}
+	return nil
+}
+
+func (l *life) hooks() pubsub.Hooks {
+	w := l.w
+	end := func(m memsqs.Message, how string, after time.Duration, err error) {
+		l.update(m, fmt.Sprint("hook: ", how, " ", after, err), func(d *delivery) {
+			d.ended, d.ends, d.releasedFor = w.now(), append(d.ends, how), after
+		})
+	}
+	return pubsub.Hooks{
+		Received: func(msgs []memsqs.Message, _ time.Duration) {
+			for _, m := range msgs {
+				l.update(m, "hook: received", func(d *delivery) { d.arrived = w.now() })
+			}
+		},
+		DeadLettered: func(m memsqs.Message, _ error) {
+			l.update(m, "hook: dead letter", func(d *delivery) { d.deadLettered = w.now() })
+		},
+		Deleted:   func(m memsqs.Message) { end(m, "deleted", 0, nil) },
+		Released:  func(m memsqs.Message, after time.Duration) { end(m, "released", after, nil) },
+		LeaseLost: func(m memsqs.Message, err error) { end(m, "lost", 0, err) },
+		QueueError: func(err error, pause time.Duration) {
+			l.record(func() { w.note("hook: pause of %v after %.60v", pause, err) })
+		},
+	}
+}
+
+// A logRecorder records what promise 3 requires of the log.
+type logRecorder struct {
+	slog.Handler
+	life *life
+}
+
+func (logRecorder) Enabled(context.Context, slog.Level) bool { return true }
+
+func (h logRecorder) Handle(_ context.Context, r slog.Record) error {
+	l := h.life
+	l.record(func() {
+		if strings.Contains(r.Message, "dead-letter queue keeps") {
+			l.warnings++
+		}
+		if r.Level < slog.LevelError || strings.Contains(r.Message, "panicked") {
+			return
+		}
+		l.w.note("log: %s", r.Message)
+		for a := range r.Attrs {
+			for _, m := range l.w.messages {
+				if a.Key == "message" && a.Value.String() == m.id {
+					m.latest().errorLogged = true
+				}
+			}
+		}
+	})
+	return nil
+}
