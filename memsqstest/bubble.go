@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/memsqs/memsqs/internal/fault"
@@ -16,24 +17,38 @@ import (
 
 const withoutBubble = "test it without a bubble: use memsqstest.Serve, or ConsumerOptions.Loopback"
 
-// waitingTests has the running tests for which waitAtEnd was called, by their contexts. Package
-// testing has no place for such a mark.
+// waitingTests has a set of logs for each running test that has called waitAtEnd, by the test's
+// context. Package testing has no place for such a value.
 var waitingTests sync.Map
 
 // waitAtEnd lets the other goroutines of a bubble finish at the end of a test. After the test, the
 // bubble's clock stops, and a goroutine that still sleeps makes Go panic.
 //
-// Only the first call for a test counts, because its cleanup runs last.
-func waitAtEnd(t testing.TB) {
+// Only the first call for a test adds a cleanup, so that it runs after those of the queues.
+func waitAtEnd(t testing.TB, logs ...*log) {
 	if !fault.InBubble() {
 		return
 	}
-	if _, done := waitingTests.LoadOrStore(t.Context(), true); done {
+	value, waits := waitingTests.LoadOrStore(t.Context(), new(sync.Map))
+	all := value.(*sync.Map)
+	for _, l := range logs {
+		all.Store(l, true)
+	}
+	if waits {
 		return
+	}
+	calls := func() (n int) {
+		for l := range all.Range {
+			n += l.(*log).callSummary().count
+		}
+		return n
 	}
 	t.Cleanup(func() {
 		defer waitingTests.Delete(t.Context())
-		if left := waitForOthers(t.Name()); len(left) > 0 {
+		if !fault.InBubble() {
+			return // t is the test around the bubble
+		}
+		if left := waitForOthers(t.Name(), calls); len(left) > 0 {
 			// This is no failure yet: a cleanup that runs later may stop them.
 			t.Logf("memsqstest: the test has ended, but %d of its goroutines do not stop. Go panics or hangs if they remain.\n"+
 				"Stop the consumer when t.Context() is done. If it never stops, %s.\n%s", len(left), withoutBubble, left[0].stack)
@@ -42,8 +57,10 @@ func waitAtEnd(t testing.TB) {
 }
 
 // waitForOthers lets about an hour pass, or less if the other goroutines of the bubble end. It
-// returns those that remain.
-func waitForOthers(test string) []goroutine {
+// returns the remaining ones. It gives up after a minute if they keep making calls, because an hour
+// of those can take long.
+func waitForOthers(test string, calls func() int) []goroutine {
+	before := calls()
 	for step := time.Second; ; step *= 2 {
 		// synctest.Wait would hang on a goroutine that only a later cleanup can wake.
 		left := otherGoroutines()
@@ -53,8 +70,13 @@ func waitForOthers(test string) []goroutine {
 			}
 			left = otherGoroutines()
 		}
+		if len(left) == 0 { // a dump can miss a goroutine that runs, but not one that waits
+			synctest.Wait()
+			left = otherGoroutines()
+		}
 		running := slices.ContainsFunc(left, goroutine.runs)
-		if len(left) == 0 || step > time.Hour || !running && slices.ContainsFunc(left, goroutine.stopsClock) {
+		hopeless := step > time.Hour || step > time.Minute && calls()-before > 1000
+		if len(left) == 0 || hopeless || !running && slices.ContainsFunc(left, goroutine.stopsClock) {
 			return left
 		}
 		if running && step == time.Second { // a test that hangs never prints its log
@@ -65,23 +87,23 @@ func waitForOthers(test string) []goroutine {
 }
 
 // A goroutine is an entry of a stack dump.
-type goroutine struct{ state, stack string }
+type goroutine struct{ id, state, bubble, stack string }
 
 func (g goroutine) stopsClock() bool { return !strings.Contains(g.state, "(durable)") }
 
-// runs reports whether g goes on by itself, rather than waiting for a lock or for the outside.
+// runs reports whether g goes on by itself, rather than waiting for something outside the bubble.
 func (g goroutine) runs() bool {
 	waits := func(prefix string) bool { return strings.HasPrefix(g.state, prefix) }
-	return g.stopsClock() && !slices.ContainsFunc([]string{"IO wait", "syscall", "chan ", "select", "sync."}, waits)
+	return g.stopsClock() && !slices.ContainsFunc([]string{"IO wait", "chan ", "select"}, waits)
 }
 
-var goroutineHeader = regexp.MustCompile(`^goroutine [^\[]*\[(.*), synctest bubble (\d+)`)
+var (
+	goroutineHeader  = regexp.MustCompile(`^goroutine (\d+)[^\[]*\[([^,\]]*)(?:.*synctest bubble (\d+))?`)
+	goroutineCreator = regexp.MustCompile(`\ncreated by (\S+) in goroutine (\d+)`)
+)
 
 // otherGoroutines returns the goroutines that the test has started in the caller's bubble.
 func otherGoroutines() []goroutine {
-	if !fault.InBubble() {
-		return nil
-	}
 	dump := make([]byte, 16<<10)
 	for {
 		if n := runtime.Stack(dump, true); n < len(dump) {
@@ -90,16 +112,20 @@ func otherGoroutines() []goroutine {
 		}
 		dump = make([]byte, 8*len(dump))
 	}
-	var others []goroutine
-	bubble := ""
+	var all []goroutine // the caller comes first
+	inBubble := make(map[string]bool)
 	for stack := range strings.SplitSeq(string(dump), "\n\n") {
-		switch header := goroutineHeader.FindStringSubmatch(stack); {
-		case header == nil:
-		case bubble == "": // the caller comes first
-			bubble = header[2]
-		case header[2] == bubble && !strings.Contains(stack, "\ntesting/synctest.Test"):
-			others = append(others, goroutine{header[1], stack})
+		if h := goroutineHeader.FindStringSubmatch(stack); h != nil && !strings.Contains(stack, "\ntesting/synctest.Test") {
+			all = append(all, goroutine{id: h[1], state: h[2], bubble: h[3], stack: stack})
+			inBubble[h[1]] = h[3] != "" && h[3] == all[0].bubble
 		}
 	}
-	return others
+	return slices.DeleteFunc(all[min(1, len(all)):], func(g goroutine) bool {
+		if g.bubble != "" {
+			return !inBubble[g.id]
+		}
+		// While a goroutine helps the garbage collector, the dump omits its bubble.
+		creator := goroutineCreator.FindStringSubmatch(g.stack)
+		return creator == nil || strings.HasPrefix(creator[1], "runtime.") || !inBubble[creator[2]]
+	})
 }

@@ -46,6 +46,26 @@ func TestWorkerSleepsAfterTheEnd(t *testing.T) {
 	}
 }
 
+func TestWorkerCollectsGarbageAtTheEnd(t *testing.T) {
+	for range 50 {
+		var garbage []byte
+		synctest.Test(t, func(t *testing.T) {
+			memsqstest.NewQueue(t, memsqs.Config{})
+			go func() {
+				go func() { // its creator is gone
+					<-t.Context().Done()
+					for range 20 {
+						garbage = make([]byte, 100_000)
+					}
+					time.Sleep(time.Second)
+					garbage = nil
+				}()
+			}()
+		})
+		require.Nil(t, garbage)
+	}
+}
+
 func TestWorkerNeverStops(t *testing.T) {
 	output := inProcess(t, false, func() {
 		synctest.Test(t, func(t *testing.T) {
@@ -65,6 +85,20 @@ func TestLaterCleanups(t *testing.T) {
 		start := time.Now()
 		t.Cleanup(func() { require.Zero(t, time.Since(start)) })
 		go memsqstest.NewQueue(t, memsqs.Config{}).Receive(t.Context(), longPoll)
+	}))
+	t.Run("can stop a consumer that polls quickly", inBubble(func(t *testing.T) {
+		start := time.Now()
+		ctx, cancel := context.WithCancel(context.Background())
+		t.Cleanup(func() {
+			cancel()
+			require.Less(t, time.Since(start), 2*time.Minute)
+		})
+		q := memsqstest.NewQueue(t, memsqs.Config{WaitTime: 10 * time.Millisecond})
+		go func() {
+			for ctx.Err() == nil {
+				q.Receive(ctx, memsqs.ReceiveInput{})
+			}
+		}()
 	}))
 	outside, cancel := context.WithCancel(t.Context())
 	done := outside.Done()

@@ -9,6 +9,7 @@ import (
 
 // calls is what a log knows about the calls of the program.
 type calls struct {
+	count        int
 	received     bool          // there has been a receive
 	receivedAt   time.Duration // the end of the latest one, since the start of the log
 	polledAt     int           // log.changes at that time
@@ -24,8 +25,14 @@ type calls struct {
 	fruitless int
 }
 
-// floodCalls are more fruitless calls in a second than the few messages of a scenario can explain.
-const floodCalls = 200
+// floodCalls returns how many fruitless calls in a second are a busy loop, even with tiny pauses.
+// Outside a bubble, the machine limits the speed of a loop.
+func floodCalls() int {
+	if fault.InBubble() {
+		return 1000
+	}
+	return 200
+}
 
 // Called is called after each call of the program.
 func (l *log) Called(call fault.Call) {
@@ -33,6 +40,7 @@ func (l *log) Called(call fault.Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.calls
+	c.count++
 	if call.Operation == "ReceiveMessage" {
 		c.received, c.receivedAt = true, at
 		c.asks, c.polledAt = c.polledAt == l.changes, l.changes
@@ -54,12 +62,11 @@ func (l *log) Called(call fault.Call) {
 	if time.Since(c.second) >= time.Second {
 		c.second, c.fruitless = time.Now(), 0
 	}
-	const format = "the program calls %s in a loop without a pause; the last result was: %s"
-	if c.fruitless++; c.fruitless == floodCalls {
-		c.flood = fmt.Sprintf(format, call.Operation, call.Fruitless)
+	if c.fruitless++; c.fruitless == floodCalls() {
+		c.flood = fmt.Sprintf("the program makes %d fruitless calls within a second; the last result of %s was: %s", c.fruitless, call.Operation, call.Fruitless)
 	}
 	if call.Slowed {
-		c.loop, c.loopAt = fmt.Sprintf(format, call.Operation, call.Fruitless), at
+		c.loop, c.loopAt = fmt.Sprintf("the program calls %s in a loop without a pause; the last result was: %s", call.Operation, call.Fruitless), at
 	}
 }
 

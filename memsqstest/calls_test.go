@@ -56,6 +56,9 @@ func TestBusyLoops(t *testing.T) {
 			outage(q)
 		}},
 	} {
+		if testing.Short() && name != "two calls" && name != "wrong name" {
+			continue
+		}
 		t.Run(name, inBubble(func(t *testing.T) {
 			var turns atomic.Int64
 			output := failure(t, func(t testing.TB) {

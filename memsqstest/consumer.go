@@ -170,7 +170,7 @@ func (c *consumerCheck) whySkip(s scenario) string {
 	case slices.Contains(c.Skip, s.name):
 		return "ConsumerOptions.Skip names it"
 	case s.needsHandle && !c.handles:
-		return "it needs a consumer that calls env.Handle"
+		return "it needs a consumer that calls env.Handle; if yours should, it may have dropped a body that it cannot read"
 	case s.fifo && !c.Order && !c.Concurrent && !c.allFIFO():
 		return `it is for consumers of FIFO queues: set Order, Concurrent, or a QueueName that ends with ".fifo"`
 	case s.slow && c.Loopback && !c.Heartbeats:

@@ -85,6 +85,18 @@ func TestCheckConsumerFindsBugs(t *testing.T) {
 		}},
 		{"first message", "hides the id", "wrong set-up", options{}, each(func(c ctx, e env, _ msg) { e.Handle(c, "other") })},
 		{"first message", "has no valid name", "wrong set-up", options{QueueName: "a b"}, loop{}.run},
+		{"first message", "reports failures in vain", "lost message(?s).*ReportBatchItemFailures is off", options{}, func(c ctx, e env) error {
+			return e.Queue.RunLambda(c, responds(firstFails), lambdaOptions{})
+		}},
+		{"first message", "sends an invalid entry", "invalid call(?s).*43201", options{}, each(func(c ctx, e env, m msg) {
+			const entry = "&ChangeMessageVisibilityBatchRequestEntry.1."
+			get(c, e.HTTPClient, e.QueueURL+"?Action=ChangeMessageVisibilityBatch"+entry+"Id=a"+entry+"VisibilityTimeout=43201"+entry+"ReceiptHandle="+m.ReceiptHandle)
+			handle(c, e, m)
+		})},
+		{"poison message", "deletes on loopback", "lost message", options{Loopback: true}, each(func(c ctx, e env, m msg) {
+			e.Handle(c, m.Body)
+			remove(e, m)
+		})},
 		{"poison message", "deletes first", "lost message", options{}, each(func(c ctx, e env, m msg) {
 			remove(e, m)
 			e.Handle(c, m.Body)
@@ -216,6 +228,16 @@ func TestCheckConsumerPasses(t *testing.T) {
 	t.Run("long timeouts and own bodies", func(t *testing.T) {
 		opts := options{VisibilityTimeout: 2 * time.Hour, Seeds: 2, Body: func(id string) string { return "order " + id }}
 		memsqstest.CheckConsumer(t, opts, loop{}.run)
+	})
+	t.Run("many workers", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{Seeds: 2}, func(ctx context.Context, env *memsqstest.Env) error {
+			var workers sync.WaitGroup
+			for range 25 {
+				workers.Go(func() { loop{}.run(ctx, env) })
+			}
+			workers.Wait()
+			return nil
+		})
 	})
 	t.Run("crashes after each error", func(t *testing.T) {
 		memsqstest.CheckConsumer(t, options{}, loop{onError: func() bool { panic("cannot receive") }}.run)

@@ -156,6 +156,8 @@ func fitting(records []record) int {
 	return len(records)
 }
 
+const ignoredFailures = "the Lambda handler reports failed messages, but ReportBatchItemFailures is off, so AWS deletes them; switch it on in the event source mapping"
+
 // process invokes the function, and deletes the messages that have succeeded.
 func (m *mapping) process(ctx context.Context, batch []record) {
 	q := m.queue
@@ -169,7 +171,7 @@ func (m *mapping) process(ctx context.Context, batch []record) {
 	switch {
 	case !m.ReportBatchItemFailures: // rule 29.6
 		if len(failed) > 0 {
-			m.warn("the Lambda handler reports failed messages, but ReportBatchItemFailures is off, so AWS deletes them; switch it on in the event source mapping")
+			m.warn(ignoredFailures)
 		}
 		failed = nil
 	case err != nil: // rule 29.9
@@ -240,4 +242,10 @@ func (m *mapping) warn(warning string) {
 	if !slices.Contains(q.lambda, warning) {
 		q.lambda = append(q.lambda, warning)
 	}
+}
+
+func (q *Queue) lambdaWarnings() []string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.lambda)
 }

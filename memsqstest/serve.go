@@ -63,7 +63,7 @@ func Serve(t testing.TB, opts ServeOptions) *Endpoint {
 	e := serve(t, opts)
 	t.Cleanup(func() {
 		for _, q := range e.allQueues() {
-			q.logFailure()
+			q.printLog()
 		}
 	})
 	return e

@@ -305,8 +305,11 @@ func (r *trial) look() {
 	if invalid := cmp.Or(calls.invalid, r.dead.log.callSummary().invalid); invalid != "" {
 		r.foundLocked(invalidCall, "SQS refuses %s", invalid)
 	}
-	if calls.flood != "" {
-		r.foundLocked(busyLoop, "%s", calls.flood)
+	if loop := cmp.Or(calls.flood, calls.loop); loop != "" {
+		r.foundLocked(busyLoop, "%s", loop)
+	}
+	if slices.Contains(r.queue.lambdaWarnings(), ignoredFailures) {
+		r.foundLocked(lostMessage, "%s", ignoredFailures)
 	}
 	if slices.ContainsFunc(r.interrupted, func(e *Env) bool { return e.overlaps }) {
 		r.foundLocked(earlyStop, "a handler ran after the consumer had returned")
@@ -323,9 +326,7 @@ func (r *trial) isOver() bool {
 
 // hints returns what else may explain a finding. r.mu must be held.
 func (r *trial) hints() string {
-	r.queue.mu.Lock()
-	hints := append([]string{""}, r.queue.lambda...)
-	r.queue.mu.Unlock()
+	hints := append([]string{""}, r.queue.lambdaWarnings()...)
 	if r.exit != "" {
 		hints = append(hints, r.exit)
 	}

@@ -186,10 +186,18 @@ func (q *Queue) CheckWarnings() {
 	}
 }
 
+// loopWarning describes the program's busy loop, if it has had one.
+func (q *Queue) loopWarning() string {
+	if q.endpoint != nil { // outside a bubble, no loop is slowed
+		return q.log.callSummary().flood
+	}
+	return q.log.callSummary().loop
+}
+
 func (q *Queue) warnings() []string {
 	var all []string
 	q.mu.Lock()
-	for _, w := range []string{q.late, q.twice, cmp.Or(q.loop, q.log.callSummary().loop)} {
+	for _, w := range []string{q.late, q.twice, cmp.Or(q.loop, q.loopWarning())} {
 		if w != "" {
 			all = append(all, w)
 		}

@@ -55,6 +55,7 @@ func Config(t testing.TB, queues ...memsqs.AnyQueue) aws.Config {
 		Credentials:  aws.CredentialsProviderFunc(inprocess.Credentials),
 		HTTPClient:   memsqstest.HTTPClient(t, queues...),
 		BaseEndpoint: aws.String("http://localhost"), // in case the program replaces the HTTPClient
+		APIOptions:   inprocess.APIOptions(),
 		Retryer:      func() aws.Retryer { return aws.NopRetryer{} },
 	}
 }

@@ -4,10 +4,14 @@ package inprocess
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/smithy-go/middleware"
 
+	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -18,10 +22,26 @@ func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client
 		Credentials: aws.CredentialsProviderFunc(Credentials),
 		HTTPClient:  server,
 		Retryer:     aws.NopRetryer{},
+		APIOptions:  APIOptions(),
 	}, optFns...)
 }
 
 // Credentials returns made-up credentials.
 func Credentials(context.Context) (aws.Credentials, error) {
 	return aws.Credentials{AccessKeyID: "memsqs", SecretAccessKey: "memsqs"}, nil
+}
+
+// APIOptions slow a loop that goes on with a context that is done. The SDK ends such calls before
+// the server can slow them, so they would stop the clock of a synctest bubble.
+func APIOptions() []func(*middleware.Stack) error {
+	var inARow atomic.Int64
+	brake := middleware.InitializeMiddlewareFunc("memsqs.Brake", func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+		if ctx.Err() == nil {
+			inARow.Store(0)
+		} else if n := inARow.Add(1) - 2000; n > 0 && fault.InBubble() {
+			time.Sleep(time.Millisecond << min(n, 16))
+		}
+		return next.HandleInitialize(ctx, in)
+	})
+	return []func(*middleware.Stack) error{func(s *middleware.Stack) error { return s.Initialize.Add(brake, middleware.Before) }}
 }

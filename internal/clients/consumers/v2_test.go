@@ -68,6 +68,9 @@ func runProgram(ctx context.Context, url string, handle handler) error {
 }
 
 func TestLoopback(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs in real time")
+	}
 	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{Loopback: true, Seeds: -1}, func(ctx context.Context, env *memsqstest.Env) error {
 		return runProgram(ctx, env.QueueURL, env.Handle)
 	})
@@ -134,14 +137,19 @@ func TestGocloudTopic(t *testing.T) {
 
 // An hour passes although the consumer never pauses. Run it with -v for the real time.
 func TestHourOfBusyLoop(t *testing.T) {
-	for _, url := range []string{"queue", "wrong"} {
+	for _, url := range []string{"queue", "wrong", "cancelled"} {
 		t.Run(url, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := memsqstest.NewQueue(t, memsqs.Config{})
 				q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
 				client := sqs.NewFromConfig(awssqstest.Config(t, q))
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if url == "cancelled" {
+					cancel()
+				}
 				for start, calls := time.Now(), 0; time.Since(start) < time.Hour; calls++ {
-					_, err := client.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: &url})
+					_, err := client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: &url})
 					require.Error(t, err)
 					require.Less(t, calls, 2200)
 				}
