@@ -29,6 +29,8 @@ type batch struct {
 	newBodies []*body
 	started   time.Time
 
+	malformed error // of the first try; see database.write
+
 	timer bool          // a timer will write the batch
 	done  chan struct{} // nil until the batch has a writer; closed when it is safe, or has failed
 	err   error         // the result, when done is closed

@@ -34,7 +34,7 @@ func bodyOf(r *memsqs.Record) *body {
 	return b
 }
 
-// A cache decides which committed bodies stay in memory. It keeps those that were written or read
+// A cache decides which committed bodies stay in memory. It keeps the bodies that were written or read
 // last, so consumers that keep up never read the file, even beside the backlog of another queue.
 type cache struct {
 	store  *Store

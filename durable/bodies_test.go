@@ -90,6 +90,7 @@ func TestDamagedBody(t *testing.T) {
 			clear(content[end-lost : end])
 			require.NoError(t, os.WriteFile(path, content, 0o600))
 
+			copied := crash(t, path)
 			var log logBuffer
 			opts.Logger = log.logger()
 			s, q = openOrders(t, path, opts)
@@ -99,6 +100,21 @@ func TestDamagedBody(t *testing.T) {
 			require.NoError(t, s.Close())
 			s, _ = openOrders(t, path, Options{})
 			require.Equal(t, []QueueInfo{{Name: "orders", Open: true, Damaged: 1}}, s.Queues())
+			require.NoError(t, s.Remove("orders"))
+			require.NoError(t, s.Close())
+
+			// The message can also expire or be purged before anybody reads it.
+			for _, wait := range []time.Duration{0, 5 * day} {
+				path, clock := crash(t, copied), memsqs.NewManualClock(time.Now())
+				s = openStore(t, path, Options{noSync: true, BodyCache: 1})
+				q = openIn(t, s, memsqs.Config{Name: "orders", Clock: clock})
+				clock.Advance(wait)
+				require.NoError(t, q.Purge(t.Context()))
+				send(t, q, long("new"))
+				require.NoError(t, s.Close())
+				_, q = openOrders(t, path, Options{noSync: true})
+				require.Equal(t, []string{long("new")}, bodies(receive(t, q)))
+			}
 		}
 	}
 }

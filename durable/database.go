@@ -165,7 +165,7 @@ func (d *database) tryBegin() error {
 }
 
 // checkTables returns an error if another program has changed something that later batches rely
-// on. ANALYZE and VACUUM do not. Neither does an edit inside a message, which its checksum shows.
+// on. ANALYZE and VACUUM do not. An edit inside a message is left to its checksum.
 func (d *database) checkTables() error {
 	if tables, err := d.definitions(); err != nil || tables != d.tables {
 		return cmp.Or(err, errors.New("another program has changed the tables"))

@@ -38,7 +38,7 @@ func (s *Store) loadQueues() error {
 	if s.lastID, err = d.number("SELECT max(queue) FROM messages"); err != nil {
 		return err
 	}
-	lastBody, err := d.number("SELECT max(id) FROM bodies")
+	lastBody, err := d.number("SELECT max(id) FROM (SELECT max(id) AS id FROM bodies UNION SELECT max(id) FROM purged_bodies)")
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ const (
 	freePages    = 1024      // can stay in the file for new messages
 	movePages    = 8192      // can move in one transaction
 	stepPages    = 128       // are cut off at a time, if more would have to move
+	stepBodies   = 256       // purged bodies are deleted at a time
 	measureAfter = 256 << 10 // deleted bytes
 
 	tidyAfter   = time.Second           // a burst of messages may need the space again
@@ -39,13 +40,14 @@ func (d *database) measure() error {
 	return cmp.Or(err1, err2, err3)
 }
 
+const nextPurged = " WHERE id IN (SELECT id FROM purged_bodies ORDER BY id LIMIT ?1)"
+
 // shrink does one short step: it deletes some purged bodies, or cuts free pages off the file. It
 // can commit, so it must follow all changes of a batch.
 func (d *database) shrink() error {
 	defer func(start time.Time) { d.lastStep = time.Since(start) }(time.Now())
-	const some = " WHERE id IN (SELECT id FROM purged_bodies ORDER BY id LIMIT 256)"
-	deleted, err := d.change("DELETE FROM bodies" + some + "; DELETE FROM purged_bodies" + some)
-	if d.shrinking = deleted == 256; err != nil || d.shrinking {
+	deleted, err := d.change("DELETE FROM bodies"+nextPurged+"; DELETE FROM purged_bodies"+nextPurged, stepBodies)
+	if d.shrinking = deleted == stepBodies; err != nil || d.shrinking {
 		return err
 	}
 	free, err1 := d.number("PRAGMA freelist_count")
@@ -68,6 +70,13 @@ func (d *database) shrink() error {
 		return err
 	}
 	return d.exec("PRAGMA auto_vacuum = 2")
+}
+
+// skipShrink gives up a step of shrink that has met a broken page.
+func (d *database) skipShrink() error {
+	skipped, err := d.change("PRAGMA auto_vacuum = 2; DELETE FROM purged_bodies"+nextPurged, stepBodies)
+	d.sparse, d.shrinking = false, skipped > 0
+	return err
 }
 
 // limitWAL makes a checkpoint if the WAL, which has the given size, needs one. When the WAL starts

@@ -6,6 +6,9 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
+
+	sqlite3 "modernc.org/sqlite/lib"
 )
 
 const (
@@ -16,7 +19,20 @@ const (
 )
 
 // write writes a batch and syncs the file.
+//
+// SQLite can neither delete nor move a body with a broken page. So that such a body does not stop
+// the store at each start, a second try leaves the bodies and the free pages where they are.
 func (d *database) write(b *batch) error {
+	err := d.tryWrite(b)
+	if !hasCode(err, sqlite3.SQLITE_CORRUPT) {
+		return err
+	}
+	d.exec("ROLLBACK") // fails if SQLite has done it
+	d.begun, b.malformed, b.oldBodies = time.Time{}, err, nil
+	return d.tryWrite(b)
+}
+
+func (d *database) tryWrite(b *batch) error {
 	if err := d.begin(); err != nil {
 		return err
 	}
@@ -31,7 +47,11 @@ func (d *database) write(b *batch) error {
 		}
 	}
 	if len(b.cleared) > 0 || b.tidy && (d.sparse || d.shrinking) {
-		if err := d.shrink(); err != nil {
+		step := d.shrink
+		if b.malformed != nil {
+			step = d.skipShrink
+		}
+		if err := step(); err != nil {
 			return err
 		}
 	}

@@ -156,9 +156,21 @@ func (s *Store) Sync(ctx context.Context) error {
 	if first && ctx.Done() == nil {
 		s.write(b, earlier)
 	} else if first {
-		go s.write(b, earlier)
+		go func() {
+			growStack(0)
+			s.write(b, earlier)
+		}()
 	}
 	return s.wait(ctx, b)
+}
+
+// growStack gives a new goroutine the stack that SQLite needs. Growing it step by step inside SQLite
+// takes a tenth of the processor time of BenchmarkCycle with one writer.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [10 << 10]byte
+	return frame[i]
 }
 
 // hungAfter is how long a write must take before a call gives it up. So on a healthy disk, a
@@ -209,6 +221,9 @@ func (s *Store) write(b, earlier *batch) {
 	if b.err == nil {
 		for _, body := range b.newBodies {
 			s.bodies.add(body, body.text)
+		}
+		if b.malformed != nil {
+			s.logger().Error("durable: a page of the file is broken, so some space cannot be used again", "error", b.malformed)
 		}
 		for _, m := range b.damaged {
 			s.logger().Error("durable: a damaged message was set aside in the table damaged", "queue", m.queue, "id", m.id)
