@@ -223,7 +223,10 @@ func (l *loader) restart(k rowKey, m *message, intact bool) bool {
 	}
 	position, keptUntil := m.Position, m.keptUntil
 	if end := l.before.latest.Age; l.release && k.number > 0 && m.ReceiveCount > 0 && !m.Retrying && position.Due > end {
-		m.Position.Due, m.Interrupted = end, m.Interrupted || l.before.running
+		m.Position.Due = end
+		if l.before.running { // after the last attempt, the text is the reason of the dead letter
+			m.Interrupted, m.Failure.Error = true, "the program ended while a receiver had the message"
+		}
 	}
 	alive := l.alive(m)
 	if alive {

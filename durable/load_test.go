@@ -70,6 +70,7 @@ func TestPoisonMessageSparesOthers(t *testing.T) {
 		}
 		require.Equal(t, [][]string{{"a", "new"}, {"b"}, {"c"}}, handled)
 		require.Equal(t, []string{"poison"}, bodies(receive(t, dead)))
+		require.Contains(t, dead.Peek(1)[0].Failure.Error, "the program ended")
 	}
 }
 
