@@ -1,8 +1,15 @@
 // The page of memsqs in Chromium: people do something on the page, and the SDK sees the result.
+// If MEMSQS_SCREENSHOTS names a folder, the tests put screenshots there.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
+import { SNS } from "@aws-sdk/client-sns";
 import { SQS } from "@aws-sdk/client-sqs";
 import { chromium } from "playwright-core";
 
@@ -20,7 +27,7 @@ before(async () => {
   page.setDefaultTimeout(20_000);
   page.on("console", (message) => problems.push(message.text()));
   page.on("pageerror", (error) => problems.push(String(error)));
-  page.on("request", (request) => request.url().startsWith(endpoint) || request.url().startsWith("data:") || problems.push(request.url()));
+  page.on("request", (request) => request.url().startsWith("http://127.0.0.1:") || request.url().startsWith("data:") || problems.push(request.url()));
 });
 after(() => browser.close());
 
@@ -30,6 +37,47 @@ const click = (name) => page.getByRole("button", { name, exact: true }).click();
 const menu = (name) => page.locator("summary", { hasText: name }).click();
 const sees = (text) => page.getByText(text).first().waitFor();
 const open = (queue) => page.goto(`${endpoint}/_memsqs/?queue=${queue}`);
+const rows = () => page.locator(".messages tbody tr");
+const follow = async (name) => {
+  await page.getByRole("link", { name, exact: true }).click();
+  await page.waitForLoadState();
+};
+const search = async (text, label = "Search") => {
+  await page.getByLabel(label, { exact: true }).fill(text);
+  await click("Search");
+  await page.waitForLoadState();
+};
+const refresh = () => page.evaluate("update()"); // as the page does every two seconds
+const advance = (duration) => fetch(`${endpoint}/_memsqs/`, { method: "POST", body: new URLSearchParams({ action: "advance", duration }) });
+
+// fits checks that the page needs no horizontal scrolling on any screen.
+async function fits(name) {
+  for (const [look, width] of [["narrow", 360], ["dark", 1060], ["wide", 1280]]) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme: look === "dark" ? "dark" : "light" });
+    if (process.env.MEMSQS_SCREENSHOTS) await page.screenshot({ path: join(process.env.MEMSQS_SCREENSHOTS, `${name}-${look}.png`), caret: "initial" });
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name}, ${look}`);
+  }
+}
+
+const scratch = mkdtempSync(join(tmpdir(), "memsqs-page-"));
+after(() => rmSync(scratch, { recursive: true }));
+
+// startService starts testdata/pageservice, with a file that belongs to the test.
+async function startService(t, ...flags) {
+  const child = spawn(process.env.MEMSQS_PAGE_SERVICE, ["-file", join(scratch, `${t.name}.db`), ...flags], { stdio: ["ignore", "pipe", "inherit"] });
+  const exited = once(child, "exit");
+  const kill = async () => {
+    await page.goto("about:blank").finally(() => child.kill("SIGKILL")); // an open page would report failed updates
+    await exited;
+  };
+  t.after(kill);
+  for await (const url of createInterface(child.stdout)) {
+    const call = async (path, body) => (await fetch(url + path, { method: "POST", body: JSON.stringify(body) })).text();
+    return { url, kill, call };
+  }
+  assert.fail("the service has not started");
+}
 
 test("people find a stuck message and the reason", async () => {
   const QueueUrl = await create("stuck", { VisibilityTimeout: "60" });
@@ -153,9 +201,10 @@ test("the keyboard is enough", async () => {
   await page.keyboard.press("Enter");
   await page.waitForURL(/find=pear/);
   assert.equal(await page.getByText("apple").count(), 0);
+  await open("keyboard");
   await page.getByRole("link", { name: "pear" }).focus();
-  await page.waitForResponse(/keyboard/); // of an update, which keeps the focus
-  await page.waitForResponse(/keyboard/);
+  await sqs.sendMessage({ QueueUrl, MessageBody: "plum" });
+  await sees("plum"); // after an update, which keeps the focus
   await page.keyboard.press("Enter");
   await page.waitForURL(/message=/);
 });
@@ -182,6 +231,7 @@ test("the page fits on a phone", async () => {
     for (const summary of [null, ...(await page.locator("summary").all())]) {
       await summary?.click();
       assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), query);
+      await page.keyboard.press("Escape"); // an open menu covers the next one
     }
   }
   await open("stuck");
@@ -189,6 +239,170 @@ test("the page fits on a phone", async () => {
   await page.getByRole("link", { name: "Edit and send again…" }).click();
   await sees("The original message stays in the queue stuck.");
   await page.waitForFunction(() => document.getElementById("send").getBoundingClientRect().bottom <= innerHeight);
+});
+
+test("a failed job shows its error and its next attempt, even after a crash", async (t) => {
+  let service = await startService(t);
+  await service.call("/send/invoice", { order: 17, error: "smtp: 451 try again later" });
+  await page.goto(service.url);
+  await sees("attempt 1 of 5 failed with “smtp: 451 try again later”");
+  await page.getByRole("link", { name: '"order":17' }).click();
+  await click("Retry now");
+  await sees("Attempt 2 of 5 failed. The next one is in 54 min");
+  await fits("job");
+  await service.call("/send/invoice", { order: 18 }); // when it returns, the file has the failure too
+
+  await service.kill();
+  service = await startService(t);
+  await page.goto(service.url);
+  await sees("attempt 2 of 5 failed with “smtp: 451 try again later”. The next one is in 54 min");
+  await page.goto(`${service.url}/?queue=mail&show=retrying`);
+  await sees("Attempt 2 of 5 failed: smtp: 451 try again later");
+  await fits("retrying");
+});
+
+test("people tell dead letters apart, and retry or delete some", async (t) => {
+  let service = await startService(t);
+  const ids = [];
+  for (let order = 0; order < 9; order++) {
+    ids.push(await service.call(order % 2 ? "/send/welcome" : "/send/invoice", { order, error: order < 6 ? "no such mailbox" : "template <b> is missing", permanent: true }));
+  }
+  await page.goto(service.url);
+  await sees("9 dead letters.");
+  await service.call("/send/invoice", { order: 9, error: "later" });
+  await service.kill();
+  service = await startService(t, "-consume=false");
+  const list = `${service.url}/?queue=mail-dead`;
+  await page.goto(list);
+  assert.deepEqual(await page.locator(".reasons li").allTextContents(), ["6 no such mailbox", "3 template <b> is missing"]);
+  assert.match(await rows().first().innerText(), new RegExp(`no such mailbox\\s+${ids[0]}\\s+invoice\\s+mail\\s`));
+  await fits("dead-letters");
+
+  await rows().first().getByRole("link").click();
+  await sees("The message is a dead letter.");
+  await fits("dead-letter");
+  await click("Retry now");
+  await sees("1 message retried.");
+  await follow("Moved to mail");
+  await sees("The message is visible");
+  assert.equal(await page.getByText("dead-letter-reason").count(), 0);
+
+  await page.goto(list);
+  for (const id of [ids[1], ids[6]]) await page.getByLabel(`Select ${id}`).check();
+  await page.keyboard.press("Enter"); // does nothing
+  await refresh(); // keeps the selection
+  await click("Retry selected");
+  await sees("2 messages retried.");
+
+  await follow("template <b> is missing");
+  await page.getByLabel("Select this page").check();
+  await menu("Delete selected…");
+  await click("Delete the selected messages");
+  await sees("2 messages deleted.");
+
+  await search("welcome");
+  await menu("All 2 in this list…");
+  await fits("all-that-match");
+  await click("Retry them all");
+  await sees("2 messages retried.");
+  await search('"order": 2');
+  await menu("All 1 in this list…");
+  await click("Delete them all");
+  await sees("1 message deleted.");
+
+  for (const [queue, orders] of [["mail", [9, 0, 1, 6, 3, 5]], ["mail-dead", [4]]]) {
+    await page.goto(`${service.url}/?queue=${queue}`);
+    assert.deepEqual((await page.locator("td.body a").allTextContents()).map((body) => JSON.parse(body).order), orders);
+  }
+});
+
+test("a view of a backlog takes little memory, and a refresh repeats no search", async (t) => {
+  const service = await startService(t, "-backlog", "100000");
+  const isSmall = async (name, action) => {
+    const before = await service.call("/allocated");
+    await action();
+    const bytes = (await service.call("/allocated")) - before;
+    assert.ok(bytes > 0 && bytes < 5 << 20, `${name}: ${bytes} bytes`);
+  };
+  await page.context().addInitScript(() => location.hash === "#paused" && addEventListener("load", () => document.getElementById("pause").click()));
+  for (const query of ["", "queue=backlog&from=99900", "queue=backlog&find=99999", "queue=large", "queue=large&from=150"]) {
+    await isSmall(query, () => page.goto(`${service.url}/?${query}#paused`));
+    await isSmall(`refresh of ${query}`, refresh);
+    if (query) assert.match(await rows().first().innerText(), /order/);
+  }
+  await page.goto(`${service.url}/?queue=large&find=order+199#paused`); // reads 20 MB
+  await isSmall("refresh of a search", refresh);
+  assert.equal(await rows().count(), 1);
+  await isSmall("one message", () => rows().getByRole("link").click());
+});
+
+test("a copy keeps its line breaks and loses the old reason", async () => {
+  const QueueUrl = await create("copies");
+  const attribute = { DataType: "String", StringValue: "x" };
+  const { MessageId } = await sqs.sendMessage({ QueueUrl, MessageBody: "\r\na\r\nb\nc\rd", DelaySeconds: 60, MessageAttributes: { kind: attribute, "dead-letter-reason": attribute } });
+  await open(`copies&message=${MessageId}`);
+  await follow("Edit and send again…");
+  await page.getByLabel("Body").press("Control+End");
+  await page.keyboard.type("!");
+  await click("Send the message");
+  await sees("The message has been sent.");
+  const { Messages: [copy] } = await sqs.receiveMessage({ QueueUrl, MessageAttributeNames: ["All"] });
+  assert.deepEqual([copy.Body, Object.keys(copy.MessageAttributes)], ["\r\na\r\nb\nc\rd!", ["kind"]]);
+});
+
+test("a search finds pasted ids, and JSON from the page", async () => {
+  const QueueUrl = await create("pasted");
+  await sqs.sendMessage({ QueueUrl, MessageBody: '{"parcel":17,"to":["Main Street",2]}' });
+  const { MessageId } = await sqs.sendMessage({ QueueUrl, MessageBody: '{"parcel":17,"to":["Main Street",1]}' });
+  await open("pasted");
+  await search(`${MessageId} `);
+  await rows().getByRole("link").click();
+  await page.locator("pre").selectText();
+  await page.keyboard.press("Control+C");
+  await page.goto(endpoint);
+  await page.getByLabel("Search", { exact: true }).press("Control+V");
+  await click("Search");
+  await sees("1 found.");
+  assert.match(await rows().innerText(), /"Main Street",1.*pasted/s);
+  await fits("search");
+});
+
+test("expired messages need attention", async () => {
+  const QueueUrl = await create("expiring", { MessageRetentionPeriod: "60" });
+  await sqs.sendMessage({ QueueUrl, MessageBody: "too late" });
+  await page.goto(`${endpoint}/_memsqs/?name=expiring`);
+  await sees("Nothing is stuck");
+  await advance("2m");
+  await refresh();
+  await sees("1 message expired unhandled. The retention is 1 min.");
+  assert.equal(await page.getByText("Nothing is stuck").count(), 0);
+  await follow("Show the events");
+  await sees("too late");
+  await fits("expired");
+});
+
+test("people find their way among 200 queues", async () => {
+  await Promise.all(Array.from({ length: 200 }, async (_, i) => sqs.sendMessage({ QueueUrl: await create(`tenant-${i}`), MessageBody: `ticket ${i}.` })));
+  const sns = new SNS({ endpoint });
+  const { TopicArn } = await sns.createTopic({ Name: "signups" });
+  const { Attributes } = await sqs.getQueueAttributes({ QueueUrl: await create("tenant-77"), AttributeNames: ["QueueArn"] });
+  await sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint: Attributes.QueueArn });
+  await sns.publish({ TopicArn, Message: "welcome" });
+  await advance("1m");
+
+  await page.setViewportSize({ width: 1280, height: 900 });
+  await page.goto(endpoint);
+  assert.ok((await page.locator(".queues").boundingBox()).y < 450);
+  await search("tenant", "Filter queues");
+  await sees("195 more warnings");
+  await follow("Visible");
+  assert.equal(await page.getByRole("rowheader").first().textContent(), "tenant-77 Fed by signups");
+  await fits("queues");
+  await search("ticket 123.");
+  assert.match(await rows().innerText(), /tenant-123/);
+  await open("tenant-77");
+  await follow("signups");
+  assert.equal(await page.getByRole("rowheader").count(), 1);
 });
 
 test("the console shows no errors", () => assert.deepEqual(problems, []));
