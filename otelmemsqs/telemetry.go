@@ -27,8 +27,8 @@
 //
 // # Costs
 //
-// Observe costs nothing until the metrics are collected. A Sender and a Consumer together take about 4 µs for each message, and 20 µs
-// if the trace is sampled. If that is too much, use Observe only.
+// Observe costs nothing until the metrics are collected. A Sender and a Consumer together add microseconds to each message, and
+// more if the trace is sampled; BenchmarkCycle measures both. If that is too much, use Observe only.
 //
 // # Prometheus
 //
