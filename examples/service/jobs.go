@@ -34,10 +34,14 @@ const (
 
 // prepare runs at each start of each process.
 func (s *service) prepare(ctx context.Context) error {
-	_, err := s.db.ExecContext(ctx, `
+	const tables = `
 		CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, customer TEXT, paid BOOLEAN);
 		CREATE TABLE IF NOT EXISTS bonus (customer TEXT PRIMARY KEY, points INTEGER);
-		CREATE TABLE IF NOT EXISTS reports (day TEXT, unpaid INTEGER)`)
+		CREATE TABLE IF NOT EXISTS reports (day TEXT, unpaid INTEGER)`
+	_, err := s.db.ExecContext(ctx, tables)
+	if err != nil { // On PostgreSQL, this fails if another process has just created them.
+		_, err = s.db.ExecContext(ctx, tables)
+	}
 	if err != nil {
 		return err
 	}
