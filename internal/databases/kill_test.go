@@ -121,7 +121,7 @@ func testKills(e env, processes int, b bank) {
 	var running []*exec.Cmd
 	for i := range n {
 		if running = append(running, start()); len(running) == processes {
-			time.Sleep(time.Duration(random.IntN(150)) * time.Millisecond)
+			time.Sleep(time.Duration(random.IntN(100)) * time.Millisecond)
 			if i == n-1 { // so that the test means something even on a slow machine
 				e.await("a duplicate and a cancellation", func() bool { return e.count(repeated) > 0 && e.count(`committed WHERE cancelled`) > 0 })
 			}
@@ -193,9 +193,9 @@ func (b bank) run() {
 				return err
 			}})
 	}
-	fmt.Println("ready")
 
 	if b.Finish {
+		fmt.Println("ready")
 		for !maps.Equal(must(box.Stats(ctx)), map[string]outbox.Stats{"q": {}, "q.fifo": {}}) {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -207,8 +207,13 @@ func (b bank) run() {
 	for _, c := range consumers {
 		go func() { panic(c.Run(ctx)) }()
 	}
-	for random := mathrand.New(mathrand.NewPCG(b.Seed, 0)); ; time.Sleep(5 * time.Millisecond) {
+	random := mathrand.New(mathrand.NewPCG(b.Seed, 0))
+	for i := 1; ; i++ {
 		debit(db, box, random)
+		if i == 5 { // even on a slow machine, each kill hits a process at work
+			fmt.Println("ready")
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
