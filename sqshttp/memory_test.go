@@ -24,7 +24,7 @@ func TestMaxMemory(t *testing.T) {
 		"send":            {"SendMessage", in{"QueueUrl": "q", "MessageBody": "m"}, "RequestThrottled", "The server has reached its memory limit."},
 		"batch":           {"SendMessageBatch", in{"QueueUrl": "q", "Entries": []in{{"Id": "a", "MessageBody": "m"}}}, "RequestThrottled", "memory limit"},
 		"large attribute": {"SetQueueAttributes", in{"QueueUrl": "q", "Attributes": in{"KmsMasterKeyId": strings.Repeat("k", 1<<20)}}, "RequestThrottled", "memory limit"},
-		"invalid request": {"SendMessageBatch", in{"QueueUrl": "q", "Entries": make([]in, 100_000)}, "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", "100000"},
+		"invalid request": {"SendMessageBatch", in{"QueueUrl": "q", "Entries": make([]in, 10_000)}, "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", "10000"},
 	})
 	mustCall[any](t, s, "CreateQueue", in{"QueueName": "q"})
 	mustCall[any](t, s, "DeleteMessage", in{"QueueUrl": "q", "ReceiptHandle": receive(t, s, "q")[0].ReceiptHandle})
@@ -72,21 +72,21 @@ func TestLongPollLimit(t *testing.T) {
 
 // Lists and maps are counted before they are decoded, in both protocols and inside policies.
 func TestTooManyValues(t *testing.T) {
-	const n = 50_000
+	const n = 5000
 	s := newServer(t, Options{})
 	many := make(in)
 	for i := range n {
 		many[fmt.Sprint(i)] = nil
 	}
 	requireRefused(t, s, map[string]refused{
-		"batch":  {"DeleteMessageBatch", in{"QueueUrl": "q", "Entries": make([]struct{}, n)}, "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", "You have sent 50000."},
+		"batch":  {"DeleteMessageBatch", in{"QueueUrl": "q", "Entries": make([]struct{}, n)}, "AWS.SimpleQueueService.TooManyEntriesInBatchRequest", "You have sent 5000."},
 		"list":   {"ReceiveMessage", in{"QueueUrl": "q", "AttributeNames": make([]string, n)}, "InvalidParameterValue", `"AttributeNames" has too many values`},
 		"map":    {"TagQueue", in{"QueueUrl": "q", "Tags": many}, "InvalidParameterValue", `"Tags" has too many values`},
 		"nested": {"SendMessageBatch", in{"QueueUrl": "q", "Entries": []in{{"MessageAttributes": many}}}, "InvalidParameterValue", `"Entries" has too many values`},
 		"policy": {"CreateQueue", in{"QueueName": "p", "Attributes": in{"Policy": string(toJSON(in{"Statement": make([]in, n)}))}}, "InvalidAttributeValue", "4000 values"},
 	})
 	for parameter, want := range map[string]string{
-		"SendMessageBatchRequestEntry.%d.Id=a&":                      "You have sent 50000.",
+		"SendMessageBatchRequestEntry.%d.Id=a&":                      "You have sent 5000.",
 		"SendMessageBatchRequestEntry.1.MessageAttribute.%d.Name=a&": "too many values",
 		"unknown%d&": "too many values",
 	} {

@@ -44,17 +44,17 @@ func serve(ctx context.Context, l net.Listener, handler http.Handler, endReceive
 	return nil
 }
 
-// connectionsPerMiB is how many connections can be open for each MiB of -max-memory. At most half
-// of them are idle and a third wait for messages, so other requests still get a connection.
-const connectionsPerMiB = 16
+// connectionsPerMiB is how many connections can be open for each MiB of -max-memory. At most a third
+// of them are idle and about half wait for messages, so other requests still get a connection.
+const connectionsPerMiB = 10
 
 // limitConnections keeps up to n connections open. Further clients wait in the backlog of the
-// operating system. While more than half are open, a connection ends after its next reply.
+// operating system. While more than a third are open, a connection ends after its next reply.
 func limitConnections(l net.Listener, h http.Handler, n int) (net.Listener, http.Handler) {
 	limited := &limitedListener{Listener: l, open: make(chan struct{}, n)}
 	limited.closed, limited.close = context.WithCancel(context.Background())
 	return limited, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if len(limited.open) > n/2 {
+		if len(limited.open) > n/3 {
 			w.Header().Set("Connection", "close")
 		}
 		h.ServeHTTP(w, r)
