@@ -199,7 +199,7 @@ var (
 )
 
 // Run handles messages until ctx is done. Then it receives no more messages, waits for the
-// handlers, and returns nil. That takes at most Grace plus 6 seconds, unless a handler ignores its
+// handlers, and returns nil. The stop takes at most Grace plus 6 seconds, unless a handler ignores its
 // context: Run waits for every handler.
 //
 // If the queue is closed, or refuses a call with a [*memsqs.Error], Run returns that error. After

@@ -155,7 +155,12 @@ func (w *world) open(l *life) {
 
 func (w *world) openStore() {
 	if w.path == "" {
-		w.path = filepath.Join(w.t.TempDir(), "queues.db")
+		dir, err := os.MkdirTemp("/dev/shm", "simulation") // in memory, a sync takes no time
+		if err != nil {
+			dir = w.t.TempDir()
+		}
+		w.t.Cleanup(func() { os.RemoveAll(dir) })
+		w.path = filepath.Join(dir, "queues.db")
 	}
 	var err error
 	w.store, err = durable.Open(w.path, durable.Options{BodyCache: w.dice.Int64N(2)})
