@@ -28,7 +28,11 @@ func runAt(t *testing.T, path string, now time.Time, cfg memsqs.Config, f func(*
 // Starts with a wrong clock or retention lose nothing, not even the messages that they send.
 func TestWrongStart(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for i := range 20 {
+	runs := 20
+	if testing.Short() {
+		runs = 4
+	}
+	for i := range runs {
 		path, now := newPath(t), []time.Time{sampleTime, time.Unix(0, 0)}[i/2%2]
 		var sent []string
 		var starts []time.Duration

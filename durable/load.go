@@ -150,12 +150,13 @@ const loadRows = 256
 func (l *loader) messages(yield func(memsqs.Record) bool) error {
 	s, q := l.store, &l.before
 	found, last := int64(0), int64(math.MinInt64)
+	// With a parameter as its limit, SQLite would compile the query for each call.
+	query := fmt.Sprint(selectMessages, ", (SELECT body FROM bodies WHERE ? AND id = body_id)", fromMessages,
+		"WHERE queue = ? AND number > ? ORDER BY number LIMIT ", loadRows)
 	for more := true; more; {
-		const query = selectMessages + ", (SELECT body FROM bodies WHERE ? AND id = body_id)" + fromMessages +
-			"WHERE queue = ? AND number > ? ORDER BY number LIMIT ?"
-		rows, err := s.db.read(query, s.opts.BodyCache == 0, q.id, last, loadRows)
+		rows, err := s.db.read(query, s.opts.BodyCache == 0, q.id, last)
 		if hasCode(err, sqlite3.SQLITE_CORRUPT) { // perhaps only one body
-			rows, err = s.db.read(query, false, q.id, last, loadRows)
+			rows, err = s.db.read(query, false, q.id, last)
 		}
 		if err != nil {
 			return fmt.Errorf("queue %q: %w", q.name, err)
