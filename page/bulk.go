@@ -81,7 +81,7 @@ func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
 	if retry {
 		verb = "retried"
 	}
-	if errors.Is(b.err, memsqs.ErrNoSource) {
+	if errors.Is(b.err, memsqs.ErrNoSource) || errors.Is(b.err, memsqs.ErrClosed) && to == nil && q.Err() == nil {
 		b.err = errors.New("the source queue is unknown or closed; choose a queue under “Retry in”")
 	}
 	if b.failed > 0 && err == nil {

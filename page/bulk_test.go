@@ -55,3 +55,24 @@ func TestRetryWithoutSource(t *testing.T) {
 	require.Contains(t, read(t, h, "queue=dead", url.Values{"action": {"retry-all"}, "to": {"q"}}), "1 message retried.")
 	require.Equal(t, 1, q.Stats().Visible)
 }
+
+func TestRetryAfterSourceIsClosed(t *testing.T) {
+	q, dead := newQueue(t, memsqs.Config{Name: "q"}), newQueue(t, memsqs.Config{Name: "dead"})
+	deadLetter(t, q, dead, "17", "no stock")
+	q.Close()
+	h := Handler{Queues: []memsqs.AnyQueue{dead}}
+	require.Contains(t, read(t, h, "queue=dead", url.Values{"action": {"retry-all"}}), "choose a queue under")
+	require.Equal(t, 1, dead.Stats().Messages)
+}
+
+// A refresh would put the list and its buttons under the heading of the deleted queue.
+func TestDeletedQueueShowsNoOtherMessages(t *testing.T) {
+	other := newQueue(t, memsqs.Config{Name: "other"})
+	send(t, other, memsqs.SendInput{Body: "17"})
+	h := Handler{Queues: []memsqs.AnyQueue{other}}
+	for _, query := range []string{"queue=gone", "queue=gone&find=17"} {
+		text := read(t, h, query, nil)
+		require.Contains(t, text, `there is no queue "gone"`)
+		require.NotContains(t, text, "Delete")
+	}
+}

@@ -147,6 +147,8 @@ func (v *view) fill(r *http.Request) {
 	case searching && refresh: // a search reads all bodies, so the browser keeps its results
 	case v.Queue != nil:
 		v.List = v.list(ctx, query, v.Queue)
+	case query.Has("queue"): // is gone; a refresh must not put another list under its heading
+		v.Overview = newOverview(query, v.Queues)
 	case searching:
 		v.List = v.list(ctx, query, v.named(query.Get("name"))...)
 	default:
