@@ -48,7 +48,7 @@ func (l *lease) startClock(now instant) {
 // when the message cannot wait any longer. The state must not be locked.
 func (l *lease) collect(flush func()) {
 	now := l.run.lock()
-	defer l.run.unlock()
+	defer l.run.mu.Unlock()
 	switch {
 	case l.urgent:
 		flush()
@@ -56,6 +56,7 @@ func (l *lease) collect(flush func()) {
 		l.timeLeft -= now.sub(l.began)
 		l.flush = flush
 		l.enter(collecting)
+		l.run.wake(now)
 	}
 }
 

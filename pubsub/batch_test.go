@@ -172,3 +172,17 @@ func TestBatchWorksWithoutAConsumer(t *testing.T) {
 		require.NoError(t, <-first)
 	})
 }
+
+// A batch can start while another goroutine is still joining it.
+func TestStopInterruptsEveryBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		handler := pubsub.Batch(2, 0, func(ctx context.Context, _ []memsqs.Message) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+			return hang(ctx)
+		})
+		runFor(t, &pubsub.Consumer{Queue: newBacklog(t, false, 0, 1000), Concurrency: 1000, Grace: -1, Handler: handler}, time.Second)
+		require.Equal(t, time.Second, time.Since(began))
+	})
+}

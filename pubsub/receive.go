@@ -147,7 +147,7 @@ func (v *receiver) room(now instant) (n int, more instant) {
 	allowed, more := r.throttle.allowance(r.Rate, now)
 	if r.Rate.Messages > 0 {
 		for _, run := range r.runs {
-			allowed -= run.receiver.asked + len(run.handlers.waiting)
+			allowed -= run.receiver.asked + min(len(run.handlers.waiting), run.handlers.most-run.handlers.busy)
 		}
 	}
 	if v.running == 0 && r.drain.seemsEmpty() { // only a receive can confirm it
