@@ -487,3 +487,21 @@ func TestMoveTaskEndsAtMessageWithoutSource(t *testing.T) {
 		}
 	})
 }
+
+// The other queue is closed while the first message moves.
+func TestRedriveStopsAtOnceWhenTargetCloses(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		to := newQ(memsqs.Config{})
+		q := newQ(memsqs.Config{Journals: []memsqs.Journal{journalFunc(func(c *memsqs.Change) error {
+			if c.Event == memsqs.EventMoved {
+				go to.Close()
+				synctest.Wait()
+			}
+			return nil
+		})}})
+		send(t, q, "a", "b", "c")
+		_, err := q.Redrive(t.Context(), to, 0)
+		require.ErrorIs(t, err, memsqs.ErrClosed)
+		require.Equal(t, []string{"b", "c"}, contents(q))
+	})
+}

@@ -162,8 +162,12 @@ func (r *Redrive) move(most int) (more bool, err error) {
 		if err := q.Err(); err != nil { // of a journal
 			return false, err
 		}
+		if targets[i].Err() != nil { // closed in the meantime, so decide again
+			r.next = m.stored
+			return true, nil
+		}
 		q.redrive(m, targets[i], &r.moved, nil)
+		r.due += int64(r.interval)
 	}
-	r.due += int64(len(batch)) * int64(r.interval)
 	return more, err
 }
