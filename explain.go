@@ -88,10 +88,10 @@ func (q *core) obstacle(m *message) Reason {
 		return ReasonHidden
 	case q.fifo && !m.isHead():
 		return ReasonGroup
-	case q.visible.holdsBack(m):
+	case q.visible.holdsBack(m, q.now):
 		return ReasonInterrupted
 	}
-	for ; m != nil && m.state == Visible && !q.visible.holdsBack(m); m = q.visible.follower(m) {
+	for ; m != nil && m.state == Visible && !q.visible.holdsBack(m, q.now); m = q.visible.follower(m) {
 		if !q.isDeadLetter(m) {
 			return ""
 		}

@@ -147,7 +147,7 @@ func (q *core) checkWaiting() error {
 		return fmt.Errorf("%d queues to wake, %d messages in the inbox", len(q.wake), len(q.inbox.transfers))
 	case n == 0 && (q.timer != nil || len(q.waiting.byAttempt) > 0):
 		return fmt.Errorf("no receive waits, but there is a timer or an attempt")
-	case n > 0 && (q.visible.candidates.len() > 0 || q.visible.interrupted.len() > 0 && q.visible.trial == nil) && q.freeInFlight() > 0:
+	case n > 0 && (q.visible.candidates.len() > 0 || q.visible.interrupted.len() > 0 && !q.visible.inTrial(q.now)) && q.freeInFlight() > 0:
 		return fmt.Errorf("%d receives wait, but %d messages are visible", n, q.all.len()-q.hidden.len())
 	case n > 0 && (q.timer == nil || q.timerAt > q.nextDue()):
 		return fmt.Errorf("%d receives wait, but the timer is missing or late", n)

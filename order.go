@@ -16,6 +16,7 @@ type order struct {
 	candidates  timeline[*message] // by when they became visible
 	interrupted timeline[*message] // the candidates that were interrupted; likewise
 	trial       *message           // the interrupted message that a receiver has, or nil
+	trialsEnd   int64              // when interrupted messages stop waiting for each other
 
 	noisy      timeline[*tenant] // by their number of messages in flight
 	lastTenant uint64            // the number of the latest tenant
@@ -80,7 +81,7 @@ func (o *order) timelineOf(m *message) *timeline[*message] {
 
 // first returns the message that comes next, or nil.
 func (o *order) first(now int64) *message {
-	if e, ok := o.interrupted.first(); ok && o.trial == nil {
+	if e, ok := o.interrupted.first(); ok && !o.inTrial(now) {
 		return e.value
 	}
 	noisy := o.firstNoisy(now) // which can add candidates
@@ -96,8 +97,11 @@ func (o *order) hasBefore(at moment) bool {
 	return ok && e.before(at)
 }
 
+// inTrial reports whether interrupted messages must wait.
+func (o *order) inTrial(now int64) bool { return o.trial != nil && now < o.trialsEnd }
+
 // holdsBack reports whether m must wait for the trial of another interrupted message.
-func (o *order) holdsBack(m *message) bool { return m.interrupted && o.trial != nil }
+func (o *order) holdsBack(m *message, now int64) bool { return m.interrupted && o.inTrial(now) }
 
 // startAttempt removes a message that goes to a receiver.
 func (o *order) startAttempt(m *message) {

@@ -50,6 +50,24 @@ func TestInterruptedMessagesComeOneAtATime(t *testing.T) {
 	})
 }
 
+func TestInterruptedMessagesDoNotExpireUntried(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		s := new(memoryStore)
+		q := newQ(crash(s))
+		send(t, q, "a", "b", "c")
+		receiveAll(t, q, "a", "b", "c")
+		time.Sleep(20 * time.Minute)
+
+		cfg := crash(s)
+		cfg.Retention, cfg.VisibilityTimeout = time.Hour, new(time.Hour)
+		q = newQ(cfg)
+		receiveAll(t, q, "a")
+		time.Sleep(20*time.Minute - time.Second)
+		requireAnswer(t, startReceive(t.Context(), q, memsqs.ReceiveInput{WaitTime: seconds(20)}), time.Second, "b")
+		receiveAll(t, q, "c")
+	})
+}
+
 // With random calls and crashes, receivers never have two interrupted messages, FIFO groups keep
 // their order, and no message is left behind.
 func TestInterruptedMessagesInGroups(t *testing.T) {

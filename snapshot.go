@@ -59,6 +59,7 @@ func (q *core) restore(s *Snapshot) {
 	}
 	q.findQueue, q.storeBody = s.Queue, s.StoreBody
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
+	q.visible.trialsEnd = maxInstant
 	var ids []restoredID
 	if s.Removed != nil && q.fifo {
 		for r := range s.Removed {
@@ -93,6 +94,10 @@ func (q *core) restoreMessage(r *Record) {
 	m.due = moment{int64(r.Position.Due), r.Position.DueNumber}
 	if q.fifo && isNew {
 		m.due.at = m.stored.at + int64(q.config().Delay) // which may have changed (rule 5.6)
+	}
+	if left := m.stored.at + int64(q.config().Retention) - q.now; m.interrupted && left > 0 {
+		// Slow trials must not let m expire before its turn.
+		q.visible.trialsEnd = min(q.visible.trialsEnd, q.now+left/2)
 	}
 	q.visible.join(m, r.GroupID)
 	q.all.insert(m.stored, m)
