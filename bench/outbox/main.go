@@ -4,7 +4,8 @@
 //	.ci/postgres go run ./bench/outbox
 //
 // A job has 1 KiB. Each system has 100 handlers that do nothing, and waits for the disk at each
-// commit. The two are measured in turns, and the table has the medians.
+// commit. River inserts all jobs of a commit with one statement; the outbox needs one for each job.
+// The two are measured in turns, and the table has the medians.
 package main
 
 import (
