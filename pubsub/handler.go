@@ -14,11 +14,11 @@ import (
 //
 // A message that cannot start keeps its lease and waits. Giving it back would use up a receive.
 type handlers struct {
-	run        *run
-	most       int // never changes
-	busy       int
-	waiting    []*lease
-	lastReturn instant
+	run     *run
+	most    int // never changes
+	busy    int
+	waiting []*lease
+	lastEnd instant // of an attempt
 
 	typical time.Duration // how long handlers take
 	warnAge time.Duration // warn of a handler that has run for so long
@@ -134,7 +134,7 @@ func (h *handlers) handle(l *lease) {
 func (h *handlers) returned(l *lease, f *failure, now instant) {
 	r := h.run
 	h.busy--
-	h.lastReturn = now
+	h.lastEnd = now
 	h.typical += (now.sub(l.began) - h.typical) / 16
 	delete(r.owners, l.key())
 	for _, next := range l.followers {

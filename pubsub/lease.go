@@ -170,6 +170,7 @@ func (l *lease) fire(now instant) {
 	case giveUp:
 		err := fmt.Errorf("%w: %w", ErrLeaseLost, errNoReturn)
 		l.cancel(err)
+		r.handlers.lastEnd = now
 		r.policy.fail(l, &failure{err: errNoReturn})
 	case renew:
 		for _, other := range r.leases.list { // leases that are due soon share the call

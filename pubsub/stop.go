@@ -62,7 +62,7 @@ func (s *stopper) deadline() instant {
 	if !s.begun || s.run.handlers.busy > 0 {
 		return 0
 	}
-	return max(s.graceEnd, s.run.handlers.lastReturn).add(settleTime)
+	return max(s.graceEnd, s.run.handlers.lastEnd).add(settleTime)
 }
 
 var errOutOfTime = errors.New("the Consumer has stopped before it could delete or release the message")
