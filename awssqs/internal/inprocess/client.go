@@ -11,7 +11,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/smithy-go/middleware"
 
-	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -38,10 +37,18 @@ func APIOptions() []func(*middleware.Stack) error {
 	brake := middleware.InitializeMiddlewareFunc("memsqs.Brake", func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
 		if ctx.Err() == nil {
 			inARow.Store(0)
-		} else if n := inARow.Add(1) - 2000; n > 0 && fault.InBubble() {
+		} else if n := inARow.Add(1) - 2000; n > 0 && inBubble() {
 			time.Sleep(time.Millisecond << min(n, 16))
 		}
 		return next.HandleInitialize(ctx, in)
 	})
 	return []func(*middleware.Stack) error{func(s *middleware.Stack) error { return s.Initialize.Add(brake, middleware.Before) }}
+}
+
+// inBubble reports whether the goroutine is in a synctest bubble, where times have no monotonic
+// reading. It repeats fault.InBubble: users can upgrade the root module alone, so this module must
+// not import its internal packages.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }
