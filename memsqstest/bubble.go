@@ -3,6 +3,7 @@ package memsqstest
 import (
 	"fmt"
 	"os"
+	"reflect"
 	"regexp"
 	"runtime"
 	"slices"
@@ -24,7 +25,7 @@ var waitingTests sync.Map
 // waitAtEnd lets the other goroutines of a bubble finish at the end of a test. After the test, the
 // bubble's clock stops, and a goroutine that still sleeps makes Go panic.
 //
-// Only the first call for a test adds a cleanup, so that it runs after those of the queues.
+// Only the first call for a test adds a cleanup.
 func waitAtEnd(t testing.TB, logs ...*log) {
 	if !fault.InBubble() {
 		return
@@ -43,7 +44,7 @@ func waitAtEnd(t testing.TB, logs ...*log) {
 		}
 		return n
 	}
-	t.Cleanup(func() {
+	cleanUpLast(t, func() {
 		defer waitingTests.Delete(t.Context())
 		if !fault.InBubble() {
 			return // t is the test around the bubble
@@ -54,6 +55,34 @@ func waitAtEnd(t testing.TB, logs ...*log) {
 				"Stop the consumer when t.Context() is done. If it never stops, %s.\n%s", len(left), withoutBubble, left[0].stack)
 		}
 	})
+}
+
+// cleanUpLast is t.Cleanup, but f runs after all other cleanups. Those may stop a consumer or check
+// a mock, so no time must pass before them.
+//
+// Package testing has no call for this, so cleanUpLast reorders its private list. If t has no such
+// list, f runs in the usual order.
+func cleanUpLast(t testing.TB, f func()) {
+	t.Cleanup(f)
+	mu, cleanups := fieldOf[sync.RWMutex](t, "mu"), fieldOf[[]func()](t, "cleanups")
+	if mu == nil || cleanups == nil {
+		return
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if n := len(*cleanups) - 1; n > 0 {
+		*cleanups = slices.Concat((*cleanups)[n:], (*cleanups)[:n])
+	}
+}
+
+// fieldOf returns a field of a *testing.T, or nil unless it has one with that name and type.
+func fieldOf[F any](tb testing.TB, name string) *F {
+	if t, ok := tb.(*testing.T); ok {
+		if f := reflect.ValueOf(t).Elem().FieldByName(name); f.IsValid() && f.Type() == reflect.TypeFor[F]() {
+			return (*F)(f.Addr().UnsafePointer())
+		}
+	}
+	return nil
 }
 
 // waitForOthers lets about an hour pass, or less if the other goroutines of the bubble end. It

@@ -86,6 +86,28 @@ func TestLaterCleanups(t *testing.T) {
 		t.Cleanup(func() { require.Zero(t, time.Since(start)) })
 		go memsqstest.NewQueue(t, memsqs.Config{}).Receive(t.Context(), longPoll)
 	}))
+	t.Run("stop a consumer before its message comes again", inBubble(func(t *testing.T) {
+		start, deliveries := time.Now(), make(chan []memsqs.Message, 1000)
+		ctx, cancel := context.WithCancel(context.Background())
+		t.Cleanup(func() {
+			cancel()
+			require.Zero(t, len(deliveries))
+			require.Zero(t, time.Since(start))
+		})
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		memsqstest.HTTPClient(t, q, memsqstest.NewFIFOQueue(t, memsqs.Config{}))
+		q.Put("order")
+		go func() {
+			for ctx.Err() == nil {
+				if msgs, _ := q.Receive(ctx, longPoll); len(msgs) > 0 {
+					deliveries <- msgs
+				}
+			}
+			time.Sleep(time.Second)
+		}()
+		<-deliveries
+	}))
+	type wrapped struct{ testing.TB } // hides the list of cleanups
 	t.Run("can stop a consumer that polls quickly", inBubble(func(t *testing.T) {
 		start := time.Now()
 		ctx, cancel := context.WithCancel(context.Background())
@@ -93,7 +115,7 @@ func TestLaterCleanups(t *testing.T) {
 			cancel()
 			require.Less(t, time.Since(start), 2*time.Minute)
 		})
-		q := memsqstest.NewQueue(t, memsqs.Config{WaitTime: 10 * time.Millisecond})
+		q := memsqstest.NewQueue(wrapped{t}, memsqs.Config{WaitTime: 10 * time.Millisecond})
 		go func() {
 			for ctx.Err() == nil {
 				q.Receive(ctx, memsqs.ReceiveInput{})
@@ -104,7 +126,7 @@ func TestLaterCleanups(t *testing.T) {
 	done := outside.Done()
 	t.Run("can stop a goroutine that holds the clock", inBubble(func(t *testing.T) {
 		t.Cleanup(cancel)
-		memsqstest.NewQueue(t, memsqs.Config{})
+		memsqstest.NewQueue(&wrapped{t}, memsqs.Config{})
 		go func() { <-done }()
 	}))
 	require.Error(t, outside.Err())
