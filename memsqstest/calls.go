@@ -16,6 +16,7 @@ type calls struct {
 	asks         bool          // nothing has changed between the last two receives
 	lastError    string        // if the latest call has failed, not counting look-ups
 	longestLease time.Duration // the longest visibility timeout of a receive
+	longestWait  time.Duration // the same, but changes of the timeout count too
 	invalid      string        // the first invalid call
 	loop         string        // a warning, if the brake has slowed a call
 	loopAt       time.Duration // the end of that call

@@ -121,6 +121,21 @@ func TestCheckConsumerFindsBugs(t *testing.T) {
 			}
 			e.Queue.DeleteBatch(c, done)
 		}}.run},
+		{"failed batch", "collects too many deletes", "invalid call", options{}, func(c ctx, e env) error {
+			for done := []string(nil); c.Err() == nil; {
+				msgs, _ := e.Queue.Receive(c, longPoll)
+				for _, m := range msgs {
+					if e.Handle(c, m.Body) == nil {
+						done = append(done, m.ReceiptHandle)
+					}
+				}
+				if len(msgs) == 0 && len(done) > 0 {
+					e.Queue.DeleteBatch(c, done)
+					done = nil
+				}
+			}
+			return nil
+		}},
 		{"twenty failures", "has a backoff without a limit", "invalid call", options{}, each(func(c ctx, e env, m msg) {
 			if !handle(c, e, m) {
 				e.Queue.ChangeVisibility(c, m.ReceiptHandle, time.Second<<m.ReceiveCount)
@@ -238,6 +253,20 @@ func TestCheckConsumerPasses(t *testing.T) {
 			workers.Wait()
 			return nil
 		})
+	})
+	t.Run("a short time limit", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{QueueName: "a.fifo", Seeds: -1}, loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			ctx, cancel := context.WithTimeout(ctx, 150*time.Millisecond)
+			defer cancel()
+			handle(ctx, env, m)
+		}}.run)
+	})
+	t.Run("one long extension", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{Heartbeats: true, Seeds: 1}, loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			if env.Queue.ChangeVisibility(ctx, m.ReceiptHandle, 2*time.Hour) == nil {
+				handle(ctx, env, m)
+			}
+		}}.run)
 	})
 	t.Run("crashes after each error", func(t *testing.T) {
 		memsqstest.CheckConsumer(t, options{}, loop{onError: func() bool { panic("cannot receive") }}.run)

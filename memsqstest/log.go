@@ -113,6 +113,7 @@ func (l *log) add(e event) {
 	}
 	if e.id != "" {
 		l.changes++
+		l.calls.longestWait = max(l.calls.longestWait, e.due-e.at)
 	}
 	if e.Event == memsqs.EventReceived {
 		l.calls.received, l.calls.receivedAt = true, e.at

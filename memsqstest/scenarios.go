@@ -49,7 +49,7 @@ var scenarios = []scenario{{
 	name:        "one bad message",
 	about:       "the handler always fails for one message among good ones",
 	needsHandle: true,
-	cures:       cures{healthyDeadLetter: "go on with a batch after a failure, and delete its good messages; in Lambda, use ReportBatchItemFailures"},
+	cures:       cures{healthyDeadLetter: "go on with a batch after a failure (in FIFO, with its other groups), and delete its good messages; in Lambda, use ReportBatchItemFailures"},
 	play: func(r *trial) {
 		r.put(2, task{})
 		r.put(1, task{failures: always})
@@ -58,12 +58,12 @@ var scenarios = []scenario{{
 	},
 }, {
 	name:        "failed batch",
-	about:       "the handler fails once for each of ten messages",
+	about:       "the handler fails once for each of twelve messages",
 	needsHandle: true,
 	maxReceives: 100,
 	cures:       cures{stuckQueue: "free a worker's slot after a failure, too"},
 	play: func(r *trial) {
-		r.put(10, task{failures: 1})
+		r.put(12, task{failures: 1}) // more than a batch can have
 		r.start()
 	},
 }, {

@@ -17,7 +17,7 @@ import (
 // A task is a message of a scenario, and what its handler does.
 type task struct {
 	failures  int           // attempts that fail
-	takes     time.Duration // for each attempt; zero means a moment
+	takes     time.Duration // for the first attempt; zero means a moment
 	outlasts  bool          // the first attempt takes longer than the visibility timeout
 	group     string        // in a FIFO queue; empty means a group of its own
 	overtakes *task         // must not hold this task back
@@ -72,7 +72,10 @@ func (e *Env) Handle(ctx context.Context, body string) error {
 	if t == nil {
 		return errors.New("memsqstest: the scenario has no such message")
 	}
-	takes := cmp.Or(t.takes, 10*time.Millisecond)
+	takes := 10 * time.Millisecond
+	if first { // later attempts must fit into a consumer's time limit
+		takes = max(takes, t.takes)
+	}
 	outlasts := t.outlasts && first
 	if outlasts {
 		lease := min(r.queue.log.callSummary().longestLease, 10*time.Minute)

@@ -247,8 +247,10 @@ func (r *trial) drain() {
 			progress, progressed = n, time.Now()
 		}
 		limit := r.pace.stuck
-		if !r.Loopback || r.scenario.slow {
-			limit += 2 * r.queue.log.callSummary().longestLease
+		if calls := r.queue.log.callSummary(); !r.Loopback {
+			limit += 2 * calls.longestWait
+		} else if r.scenario.slow {
+			limit += 2 * calls.longestLease
 		}
 		if time.Since(progressed) > limit {
 			r.foundLocked(stuckQueue, "no progress for %s, with %d visible and %d hidden messages%s", short(limit), stats.Visible, stats.Messages-stats.Visible, r.hints())
