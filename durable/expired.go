@@ -45,13 +45,20 @@ func (q *queue) ageAt(now time.Time) (age time.Duration, zeroAt int64) {
 	}
 	pause := now.Round(0).Sub(last.Time)
 	if pause < 0 {
-		return last.Age, cmp.Or(last.Time.Add(-last.Age).UnixNano(), -1) // 0 would mean none
+		zero := last.Time.Add(-last.Age)
+		if q.zeroAt != 0 && -pause < time.Unix(0, q.zeroAt).Sub(zero)/2 { // an earlier step was much larger
+			return last.Age, q.zeroAt
+		}
+		return last.Age, cmp.Or(zero.UnixNano(), -1) // 0 would mean none
 	}
 	if corrected := now.Sub(time.Unix(0, q.zeroAt)); q.zeroAt != 0 && corrected >= last.Age {
 		return min(corrected, last.Age+pause), 0
 	}
 	return last.Age + pause, q.zeroAt
 }
+
+// clockTolerance is how far the two clocks can disagree about a message before a start corrects its row.
+const clockTolerance = time.Hour
 
 // alive reports whether m has not expired. A start with a wrong wall clock can have pushed the
 // queue's clock ahead for good. So m only expires if both clocks agree. If only the wall clock
@@ -61,16 +68,19 @@ func (l *loader) alive(m *message) bool {
 	if p.Number == 0 { // arriving; only a standard dead letter brings its age along (rule 15.6)
 		return l.fifo || m.DeadLetterSource == "" || l.now.Sub(m.SentAt) < l.retention
 	}
-	if l.age-p.Stored >= l.retention {
-		age := l.now.Sub(m.storedAt)
-		if age >= l.retention {
-			return false
-		}
-		shift := l.age - max(0, age) - p.Stored
+	age := l.now.Sub(m.storedAt)
+	shift := l.age - max(0, age) - p.Stored
+	switch expired := l.age-p.Stored >= l.retention; {
+	case expired && age >= l.retention:
+		return false
+	case expired:
 		p.Stored, p.Due, p.Received = p.Stored+shift, p.Due+shift, p.Received+shift
-		if p.Received > l.age && m.ReceiveCount > 0 || age < 0 { // in the future, so one of the clocks is wrong
+		// A time in the future comes from a wrong clock, and a new dead letter waits for nothing.
+		if age < 0 || m.ReceiveCount > 0 && (p.Received > l.age || m.ReceiveCount == p.EarlierReceives) {
 			p.Due, p.Received = min(p.Due, l.age), min(p.Received, l.age)
 		}
+	case age > 0 && shift > clockTolerance: // it would expire early
+		p.Stored += shift
 	}
 	if l.fifo { // which needs its messages in the order of their times
 		p.Stored = max(p.Stored, l.lastStored)

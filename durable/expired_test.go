@@ -66,6 +66,55 @@ func TestWrongStart(t *testing.T) {
 	}
 }
 
+// Without a battery, a machine starts at the same wrong time again and again.
+func TestSameWrongClockTwice(t *testing.T) {
+	path, cfg := newPath(t), memsqs.Config{Name: "orders"}
+	for i, offset := range []time.Duration{0, -365 * day, -365 * day, 4 * time.Hour} {
+		runAt(t, path, sampleTime.Add(offset), cfg, func(_ *Store, q memsqs.AnyQueue, clock *memsqs.ManualClock) {
+			require.Equal(t, i, q.Stats().Messages)
+			clock.Advance(time.Hour)
+			send(t, q, "a")
+		})
+	}
+}
+
+// A clock that was ahead by less than the retention does not shorten it.
+func TestRetentionAfterClockAhead(t *testing.T) {
+	for _, name := range []string{"orders", "jobs.fifo"} {
+		path, cfg := newPath(t), memsqs.Config{Name: name}
+		for _, offset := range []time.Duration{0, 95 * time.Hour} {
+			runAt(t, path, sampleTime.Add(offset), cfg, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) { send(t, q, "a") })
+		}
+		runAt(t, path, sampleTime.Add(time.Hour), cfg, func(_ *Store, q memsqs.AnyQueue, clock *memsqs.ManualClock) {
+			require.Equal(t, 2, q.Stats().Visible)
+			clock.Advance(95*time.Hour - time.Second)
+			require.Equal(t, 2, q.Stats().Visible)
+			clock.Advance(time.Second)
+			require.Equal(t, 1, q.Stats().Visible)
+		})
+	}
+}
+
+// A dead letter that arrived while the clock was ahead is visible when it returns.
+func TestDeadLetterAfterClockAhead(t *testing.T) {
+	path, dead := newPath(t), memsqs.Config{Name: "dead"}
+	for _, offset := range []time.Duration{0, 3 * day} {
+		runAt(t, path, sampleTime.Add(offset), dead, func(s *Store, to memsqs.AnyQueue, clock *memsqs.ManualClock) {
+			q := openIn(t, s, memsqs.Config{Name: "orders", Clock: clock})
+			if offset == 0 {
+				send(t, to, "a")
+				send(t, q, "b")
+			} else {
+				require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), receive(t, q)[0].ReceiptHandle, to, nil))
+			}
+		})
+	}
+	dead.Retention = 2 * day
+	runAt(t, path, sampleTime.Add(time.Hour), dead, func(_ *Store, q memsqs.AnyQueue, _ *memsqs.ManualClock) {
+		require.Equal(t, []string{"a", "b"}, bodies(receive(t, q)))
+	})
+}
+
 // Expired messages stay until their queue has been open for a day, over all starts, or is purged.
 func TestExpiredMessagesAreKeptForADay(t *testing.T) {
 	path, cfg := newPath(t), memsqs.Config{Name: "orders"}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	sqlite3 "modernc.org/sqlite/lib"
@@ -121,8 +122,8 @@ func (s *Store) newLoader(q *queue, cfg *memsqs.Config, kind string) *loader {
 		store: s, queue: q, before: *q, fifo: kind == kindFIFO, release: !s.opts.KeepInFlight && q.open == nil,
 		retention: cmp.Or(cfg.Retention, defaultRetention), lastStored: math.MinInt64, kept: &keeper{clock: cfg.Clock},
 	}
-	if cfg.Clock == nil {
-		l.kept.clock = systemClock{}
+	if v := reflect.ValueOf(cfg.Clock); cfg.Clock == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+		l.kept.clock = systemClock{} // the queue then refuses a nil pointer
 	}
 	l.now = l.kept.clock.Now().Round(0)
 	l.age, l.zeroAt = q.ageAt(l.now)
@@ -247,7 +248,7 @@ func (l *loader) restart(k rowKey, m *message, intact bool) bool {
 	if m.Position.Stored != position.Stored { // the file's clock must not be behind its messages
 		q.latest.Time, q.latest.Age = l.now, l.age
 	}
-	if storedAt := l.now.Add(m.Position.Stored - l.age); alive && k.number > 0 && storedAt.Sub(m.storedAt) > time.Hour {
+	if storedAt := l.now.Add(m.Position.Stored - l.age); alive && k.number > 0 && storedAt.Sub(m.storedAt) > clockTolerance {
 		// The wall clock was behind when m was stored. Correct that for the next start.
 		s.next.remove(k, &m.Record)
 		s.next.insert(k, &m.Record, storedAt)
@@ -306,6 +307,9 @@ func (l *loader) finish(opened memsqs.AnyQueue, kind string) error {
 	q.kind, q.open, q.expired, q.zeroAt = kind, opened, int64(expired), cmp.Or(l.zeroAt, q.zeroAt)
 	if l.zeroAt == 0 && q.zeroAt != 0 { // only together with the corrected time
 		q.zeroAt, q.latest.Time, q.latest.Age = 0, l.now, max(l.age, q.latest.Age)
+	}
+	if q.expired != l.before.expired || q.zeroAt != l.before.zeroAt {
+		s.markChanged(q)
 	}
 	s.mu.Unlock()
 	if expired > 0 {

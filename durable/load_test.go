@@ -127,3 +127,37 @@ func TestSetAsideDamaged(t *testing.T) {
 		})
 	}
 }
+
+// A queue is opened again while a message moves into it. The message is there, unless the queue was removed.
+func TestReopenDuringMove(t *testing.T) {
+	for _, remove := range []bool{false, true} {
+		s, cfg := openStore(t, newPath(t), Options{noSync: true, BodyCache: 1}), memsqs.Config{Name: "dead"}
+		dead, moving := openIn(t, s, cfg), make(chan struct{})
+		slow := journalFunc(func(c *memsqs.Change) error {
+			if c.Event == memsqs.EventMoved {
+				close(moving)
+				time.Sleep(100 * time.Millisecond) // a bubble cannot wait for a mutex
+			}
+			return nil
+		})
+		q := openIn(t, s, memsqs.Config{Name: "orders", Journals: []memsqs.Journal{slow}})
+		send(t, q, long("a"))
+		handle, moved := receive(t, q)[0].ReceiptHandle, make(chan error)
+		go func() { moved <- q.MoveToDeadLetterQueue(t.Context(), handle, dead, nil) }()
+		<-moving
+		if dead.Close(); remove {
+			require.NoError(t, s.Remove("dead"))
+		}
+		again := openIn(t, s, cfg)
+		require.NoError(t, <-moved)
+		require.Len(t, receive(t, again), int(bit(!remove)))
+		require.EqualValues(t, bit(!remove), s.Queues()[0].Messages)
+		requireNoOrphans(t, s)
+	}
+}
+
+func TestNilPointerAsClock(t *testing.T) {
+	s := openStore(t, newPath(t), Options{noSync: true})
+	_, err := s.Queue(memsqs.Config{Name: "orders", Clock: (*memsqs.ManualClock)(nil)})
+	require.ErrorIs(t, err, memsqs.ErrInvalidConfig)
+}

@@ -162,9 +162,11 @@ func (s *Store) FIFOQueue(cfg memsqs.Config) (*memsqs.FIFOQueue, error) {
 func openQueue[Q memsqs.AnyQueue](s *Store, cfg memsqs.Config, kind string, create func(memsqs.Config) (Q, error)) (none Q, err error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	earlier := s.opened(cfg.Name)
-	if earlier != nil && earlier.Err() == nil {
-		return none, s.wrap(fmt.Errorf("queue %q is open already", cfg.Name))
+	if earlier := s.opened(cfg.Name); earlier != nil {
+		if earlier.Err() == nil {
+			return none, s.wrap(fmt.Errorf("queue %q is open already", cfg.Name))
+		}
+		s.awaitMoves()
 	}
 	if err := s.lockOpen(); err != nil {
 		return none, err
@@ -265,6 +267,7 @@ func (s *Store) Remove(name string) error {
 	defer s.opening.Unlock()
 	if q := s.opened(name); q != nil {
 		q.Close()
+		s.awaitMoves()
 	}
 	if err := s.lockOpen(); err != nil {
 		return err
@@ -344,15 +347,27 @@ func (s *Store) Close() error {
 
 // closeQueues makes all queues return err from now on, or memsqs.ErrClosed if it is nil.
 func (s *Store) closeQueues(err error) {
-	s.mu.Lock()
-	var open []memsqs.AnyQueue
-	for _, q := range s.queues {
-		if q.open != nil {
-			open = append(open, q.open)
-		}
-	}
-	s.mu.Unlock()
-	for _, q := range open {
+	for _, q := range s.allOpened() {
 		q.CloseWithError(err)
 	}
+}
+
+// awaitMoves waits for messages on their way to a queue that has just been closed. Otherwise their
+// rows could appear after the next queue with that name has loaded its own.
+func (s *Store) awaitMoves() {
+	for _, q := range s.allOpened() {
+		q.Stats() // needs the lock that a move holds
+	}
+}
+
+// allOpened returns the queues that have been opened. They may be closed.
+func (s *Store) allOpened() (all []memsqs.AnyQueue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, q := range s.queues {
+		if q.open != nil {
+			all = append(all, q.open)
+		}
+	}
+	return all
 }
