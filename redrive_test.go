@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -504,4 +505,40 @@ func TestRedriveStopsAtOnceWhenTargetCloses(t *testing.T) {
 		require.ErrorIs(t, err, memsqs.ErrClosed)
 		require.Equal(t, []string{"b", "c"}, contents(q))
 	})
+}
+
+// unsyncedMoves is a Syncer that notes the most moves between two syncs.
+type unsyncedMoves struct {
+	mu        sync.Mutex
+	now, most int
+}
+
+func (u *unsyncedMoves) Write(c *memsqs.Change) error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if c.Event == memsqs.EventMoved {
+		u.now++
+		u.most = max(u.most, u.now)
+	}
+	return nil
+}
+
+func (u *unsyncedMoves) Sync() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.now = 0
+	return nil
+}
+
+func TestLongRedriveSyncsOnItsWay(t *testing.T) {
+	u := new(unsyncedMoves)
+	cfg := memsqs.Config{Journals: []memsqs.Journal{u}}
+	q := newQueue(t, cfg)
+	for range 3500 {
+		send(t, q, "a")
+	}
+	moved, err := q.Redrive(t.Context(), newQueue(t, cfg), 0)
+	require.NoError(t, err)
+	require.Equal(t, 3500, moved)
+	require.LessOrEqual(t, u.most, 1000)
 }

@@ -85,7 +85,11 @@ func (r *Redrive) step() (finished bool, err error) {
 	if r.stopped {
 		return false, nil // by Stop, just after the timer fired
 	}
-	again := func() { r.run(context.Background()) }
+	again := func() {
+		// Without a sync, a store would collect all moves for one transaction. An error closes the queue.
+		r.from.sync(context.Background(), nil)
+		r.run(context.Background())
+	}
 	for {
 		most := redriveBatch
 		if r.interval > 0 {
