@@ -35,7 +35,7 @@ type drainer struct {
 func (d *drainer) advance(r *run, now instant) instant {
 	switch {
 	case d == nil || r.stop.begun || len(r.leases.list) > 0 || r.handlers.busy > 0:
-	case d.seemsEmpty() && (d.exact || d.empty && len(r.receiver.unanswered) == 0 && len(d.returning) == 0):
+	case d.nothingLeft() && r.receiver.asked == 0: // a last message must not meet a stop
 		d.done = true
 		r.stop.begin(now)
 	case d.counting:
@@ -78,6 +78,11 @@ func (d *drainer) ask(r *run, period int, began instant) {
 
 // seemsEmpty reports whether the latest count was zero.
 func (d *drainer) seemsEmpty() bool { return d != nil && d.zeroSince != 0 }
+
+// nothingLeft reports whether the run only waits for its receives to end.
+func (d *drainer) nothingLeft() bool {
+	return d.seemsEmpty() && (d.exact || d.empty && len(d.returning) == 0)
+}
 
 // currentPeriod returns the argument for foundNothing.
 func (d *drainer) currentPeriod() int {

@@ -95,3 +95,30 @@ func TestDrainOfAClosedQueueFails(t *testing.T) {
 	c.Pause(math.MaxInt64) // so that no receive sees it
 	require.ErrorIs(t, c.Drain(t.Context()), memsqs.ErrClosed)
 }
+
+// A lastMinute queue gets a message just after it has counted none.
+type lastMinute struct {
+	*memsqs.Queue
+	t *testing.T
+}
+
+func (q lastMinute) Stats() memsqs.Stats {
+	stats := q.Queue.Stats()
+	if stats.Sent == 0 {
+		time.Sleep(time.Second) // until a receive waits
+		send(q.t, q.Queue, "a")
+	}
+	return stats
+}
+
+func TestDrainDoesNotInterruptALastMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		c := &pubsub.Consumer{Queue: lastMinute{q, t}, Handler: func(ctx context.Context, _ memsqs.Message) error {
+			time.Sleep(time.Hour)
+			return ctx.Err()
+		}}
+		require.NoError(t, c.Drain(t.Context()))
+		require.EqualValues(t, 1, q.Stats().Deleted)
+	})
+}

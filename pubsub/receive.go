@@ -80,7 +80,7 @@ func (v *receiver) advance(now instant) (next instant) {
 			v.unanswered = nil
 			return 0
 		}
-	case r.throttle.paused(now) && isInProcess(r.Queue):
+	case (r.throttle.paused(now) || r.drain.nothingLeft()) && isInProcess(r.Queue):
 		// SQS would go on with a cancelled poll. There, the poll's messages wait for their handlers.
 		v.cancel()
 	}
@@ -138,7 +138,7 @@ func (v *receiver) room(now instant) (n int, more instant) {
 	r, h := v.run, &v.run.handlers
 	n = min(v.size, h.most-h.busy-len(h.waiting)-v.asked)
 	switch {
-	case n <= 0,
+	case n <= 0, r.drain.nothingLeft(),
 		v.running > 0 && (n < v.size || v.running >= v.most),
 		len(r.deletes.queue) > h.most, // do not receive what cannot be deleted
 		r.policy.running+len(r.deadLetters.queue) > maxUnsettled:
@@ -231,8 +231,12 @@ func (v *receiver) failed(c *receiveCall, err error, now instant) {
 		}
 		v.unanswered = append(v.unanswered, c)
 		v.asked += c.most
-		if deadline = c.first.add(c.timeout); now >= deadline {
-			deadline = deadline.add(maxWaitTime) // the message may have come at the end of the poll
+		// The queue may have taken a message for this call, or at either end of the first poll.
+		deadline = now.add(max(c.timeout, minCallTime))
+		for _, end := range [...]instant{c.first.add(c.timeout), c.first.add(c.timeout + maxWaitTime)} {
+			if end > now {
+				deadline = min(deadline, end)
+			}
 		}
 	case !errors.Is(err, memsqs.ErrInvalidParameterValue):
 	case c.repeated || now.sub(c.began) >= c.timeout: // too late (rule 14.4)

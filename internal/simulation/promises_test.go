@@ -398,7 +398,7 @@ func (w *world) checkAlone(d *delivery, all []*delivery) {
 
 func (w *world) checkLease(d *delivery) {
 	l := d.life
-	if end := d.taken + l.lease(); w.fifo && d.arrived == 0 && !d.cutOff() && end < min(l.stopped, d.expires) && !l.drain &&
+	if end := d.taken + l.lease(); w.fifo && d.arrived == 0 && !d.cutOff() && d.hiddenUntil < min(l.stopped, d.expires) && !l.drain &&
 		w.net.down(d.taken, d.taken, lost) && !w.net.down(end-3*time.Second, end) && !w.net.down(d.taken, end, hangs, deaf) &&
 		!w.net.down(d.taken+4*time.Minute, max(end, d.taken+4*time.Minute)) { // SQS forgets an attempt id
 		w.broken(7, "the lost receive of %v was not repeated", d)
