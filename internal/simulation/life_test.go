@@ -87,6 +87,7 @@ type life struct {
 	began, stopped, crashed time.Duration
 	clockStep               time.Duration // after this life
 	backlog                 []*message    // in the queue when the Consumer starts
+	left                    map[*message]time.Duration
 	pauses                  []span
 	returns                 []runResult
 	warnings                int // of the dead-letter queue's retention
@@ -100,7 +101,7 @@ type runResult struct {
 func (l *life) graceEnd() time.Duration { return l.stopped + max(0, cmp.Or(l.grace, 20*time.Second)) }
 
 func (w *world) live(s settings) {
-	l := &life{settings: s, w: w, began: w.now(), killed: make(chan struct{})}
+	l := &life{settings: s, w: w, began: w.now(), killed: make(chan struct{}), left: make(map[*message]time.Duration)}
 	l.record(func() {
 		w.lives = append(w.lives, l)
 		w.note("life %+v", s)

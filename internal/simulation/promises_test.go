@@ -153,12 +153,15 @@ func (w *world) checkRestart(l *life) {
 		found[numberOf(m.Message)] = true
 	}
 	for _, m := range w.messages {
+		if found[m.number] && (m.setAside || m.leftBy == memsqs.EventExpired) {
+			m.revived, m.left, m.leftBy = w.now(), 0, ""
+		}
 		waits := m.sent != 0 && m.left == 0
 		m.setAside = waits && !found[m.number]
 		if m.setAside && w.now()-m.sent+w.clockSteps() < l.retention {
 			w.broken(1, "m%d is missing after a restart", m.number)
 		}
-		if !waits && found[m.number] && m.leftBy != memsqs.EventExpired {
+		if !waits && found[m.number] {
 			w.broken(1, "m%d is back after a restart", m.number)
 		}
 	}
@@ -255,7 +258,7 @@ func (w *world) checkBackoff(d *delivery) {
 		w.broken(4, "%v is hidden until %v, not %v", d, d.hiddenUntil, want)
 	}
 	if d != d.message.latest() {
-		if next := d.message.deliveries[d.receives]; next.taken < want-slack-w.clockSteps() && w.ahead < d.ended {
+		if next := d.message.deliveries[d.receives]; next.taken < want-slack-w.clockSteps() && max(w.ahead, d.message.revived) < d.ended {
 			w.broken(4, "%v came at %v, before the end of its backoff at %v", next, next.taken, want)
 		}
 	}
@@ -351,10 +354,11 @@ func (l *life) checkDrain(r runResult, own []*delivery) {
 	// Drain may end at any moment at which the queue is empty, and must end if it stays so.
 	var queued []span
 	for _, m := range w.messages {
+		left := cmp.Or(l.left[m], never)
 		if slices.Contains(l.backlog, m) {
-			queued = append(queued, span{0, cmp.Or(m.left, never)})
-		} else if m.sent >= l.began {
-			queued = append(queued, span{m.sent, cmp.Or(m.left, never)})
+			queued = append(queued, span{0, left})
+		} else if m.sentIn == l {
+			queued = append(queued, span{m.sent, left})
 		}
 	}
 	work := slices.Clone(queued)

@@ -19,11 +19,13 @@ type message struct {
 	number     int
 	id, group  string
 	sent       time.Duration
+	sentIn     *life
 	deliveries []*delivery
 
 	left     time.Duration // the queue
 	leftBy   memsqs.Event
-	setAside bool // it was past its retention at the latest start
+	revived  time.Duration // by a start with a longer retention or another clock
+	setAside bool          // it was past its retention at the latest start
 
 	dead   time.Duration // when it first came into the dead-letter queue
 	reason string
@@ -116,7 +118,7 @@ func (w *world) Write(c *memsqs.Change) error {
 	}
 	switch c.Event {
 	case memsqs.EventSent:
-		m.id, m.sent = c.Message.ID, now
+		m.id, m.sent, m.sentIn = c.Message.ID, now, l
 	case memsqs.EventReceived:
 		if c.Message.ReceiveCount > len(m.deliveries) { // otherwise, a receive is repeated
 			age := c.Age - c.Message.Position.Stored
@@ -126,7 +128,7 @@ func (w *world) Write(c *memsqs.Change) error {
 	case memsqs.EventVisibilityChanged:
 		m.latest().hiddenUntil = hiddenUntil
 	case memsqs.EventDeleted, memsqs.EventMoved, memsqs.EventExpired:
-		m.left, m.leftBy = now, c.Event
+		m.left, m.leftBy, l.left[m] = now, c.Event, now
 	}
 	return nil
 }
