@@ -1,8 +1,11 @@
 package memsqs
 
 import (
+	"context"
 	"errors"
 	"slices"
+
+	"github.com/memsqs/memsqs/internal/option"
 )
 
 // A StoredBody is a body that a store keeps for a queue, so that a backlog can be larger than memory.
@@ -89,7 +92,16 @@ func bodyRefs(batch []*message) *[maxReceiveMessages]bodyRef {
 
 // loadAll returns the messages of d with their bodies, except those that are gone. The queue must
 // not be locked.
-func (q *core) loadAll(d delivery) ([]Message, error) {
+func (q *core) loadAll(ctx context.Context, d delivery) ([]Message, error) {
+	if before := option.Get[option.BeforeLoad](ctx); before != nil {
+		size := 0
+		for _, b := range d.bodies[:len(d.msgs)] {
+			if b.stored != nil {
+				size += b.stored.Len()
+			}
+		}
+		before(int64(size))
+	}
 	msgs := d.msgs[:0]
 	for i, msg := range d.msgs {
 		var err error

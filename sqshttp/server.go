@@ -103,8 +103,6 @@ type queue struct {
 	tags       map[string]string
 	purgedAt   time.Time
 	tasks      []*moveTask // the latest 10, oldest first
-
-	messageSize atomic.Int64 // the average in the latest receive; needs no lock
 }
 
 // NewServer returns a server without queues.

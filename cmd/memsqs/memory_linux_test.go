@@ -175,6 +175,14 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.Equal(t, sent, s.drain())
 		require.Eventually(t, func() bool { return s.send(1, 1<<20) == 1 }, time.Minute, 100*time.Millisecond)
 	})
+	t.Run("stored bodies for many waiting receives", func(t *testing.T) {
+		s := startSmall(t, program, "-data", filepath.Join(t.TempDir(), "queues.db"))
+		require.Equal(t, 1, s.send(1, 1)) // earlier receives say nothing about the next sizes
+		require.Equal(t, 1, s.drain())
+		require.Equal(t, 160, s.send(160, 1<<20))
+		receive := same(`{"MaxNumberOfMessages":10,"VisibilityTimeout":2,"WaitTimeSeconds":20}`)
+		require.Equal(t, 32, s.repeat(32, "ReceiveMessage", receive, "MessageId"))
+	})
 	file := filepath.Join(t.TempDir(), "queues.db")
 	t.Run("filling a file", func(t *testing.T) {
 		require.Equal(t, 150, startSmall(t, program, "-data", file, "-control").send(150, 1<<20))
