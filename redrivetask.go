@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/memsqs/memsqs/internal/option"
 )
 
 // A Redrive is a redrive that [Queue.StartRedrive] has started. All methods are safe for
@@ -12,6 +14,7 @@ import (
 type Redrive struct {
 	from, to   *core         // to is nil if each message goes to its source
 	moveTask   bool          // of StartMoveTask
+	retry      *option.Retry // or nil
 	interval   time.Duration // between two messages; 0 if there is no limit
 	lastNumber uint64        // of the newest message to move
 	moved      atomic.Int64  // messages that have arrived
@@ -170,7 +173,7 @@ func (r *Redrive) move(most int) (more bool, err error) {
 			r.next = m.stored
 			return true, nil
 		}
-		q.redrive(m, targets[i], &r.moved, nil)
+		q.redrive(m, targets[i], &r.moved, r.retry)
 		r.due += int64(r.interval)
 	}
 	return more, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/internal/option"
 )
 
 // manualClock returns the ManualClock of the queues, or nil.
@@ -122,7 +123,8 @@ func (v *view) redrive(r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("the rate is %q; it must be a number of messages per second", r.PostFormValue("rate"))
 	}
-	redrive, err := v.Queue.StartRedrive(r.Context(), to, rate)
+	ctx := option.With(r.Context(), &option.Retry{DropAttributes: deadLetterAttributes})
+	redrive, err := v.Queue.StartRedrive(ctx, to, rate)
 	if err != nil {
 		return err
 	}

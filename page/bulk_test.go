@@ -76,3 +76,25 @@ func TestDeletedQueueShowsNoOtherMessages(t *testing.T) {
 		require.NotContains(t, text, "Delete")
 	}
 }
+
+// A FIFO queue remembers the id of a dead letter that has passed through it.
+func TestRetryIsNoDuplicateAndHasNoReason(t *testing.T) {
+	for _, action := range []string{"retry-all", "redrive"} {
+		t.Run(action, func(t *testing.T) {
+			var h Handler
+			for _, name := range []string{"q.fifo", "slow.fifo", "dead.fifo"} {
+				q, err := memsqs.NewFIFOQueue(memsqs.Config{Name: name, ContentBasedDeduplication: true})
+				require.NoError(t, err)
+				h.Queues = append(h.Queues, q)
+			}
+			q, slow, dead := h.Queues[0], h.Queues[1], h.Queues[2]
+			deadLetter(t, q, slow, "17", "no stock")
+			require.NoError(t, slow.MoveToDeadLetterQueue(t.Context(), receive(t, slow), dead, nil))
+
+			require.Regexp(t, "1 message (retried|moved)", read(t, h, "queue=dead.fifo", url.Values{"action": {action}}))
+			back := slow.Peek(10)
+			require.Len(t, back, 1)
+			require.Equal(t, []string{"kind"}, slices.Collect(maps.Keys(back[0].Attributes)))
+		})
+	}
+}

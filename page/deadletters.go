@@ -26,7 +26,7 @@ func (q *queue) hasDeadLetters() bool {
 		return false
 	}
 	for m := range memsqs.Browse(q.AnyQueue) {
-		// A redrive keeps the attribute, so it means nothing in a queue whose receivers are at work.
+		// Queue.Redrive keeps the attribute, so it means nothing in a queue whose receivers are at work.
 		_, hasReason := m.Attribute(pubsub.DeadLetterReason)
 		return m.DeadLetterSource != "" || hasReason && q.Stats.Waiting == 0 && q.Stats.InFlight == 0
 	}
