@@ -150,6 +150,9 @@ func (t *moveTask) update(ctx context.Context) error {
 		earlier[task.StartedTimestamp]++
 	}
 	for _, task := range slices.Backward(tasks) {
+		if len(t.earlier) > 0 && task.StartedTimestamp < t.earlier[0].StartedTimestamp {
+			continue // the oldest one stays while a new task is not listed yet
+		}
 		earlier[task.StartedTimestamp]--
 		if earlier[task.StartedTimestamp] < 0 && aws.ToString(task.DestinationArn) == aws.ToString(t.in.DestinationArn) {
 			t.handle, t.moved = task.TaskHandle, int(task.ApproximateNumberOfMessagesMoved)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/smithy-go/middleware"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -149,5 +150,37 @@ func TestRedriveSaysThatItCouldNotStop(t *testing.T) {
 		_, err := dead.Redrive(t.Context(), nil, 1)
 		require.ErrorContains(t, err, "the redrive of queue dead may still be running")
 		require.Less(t, time.Since(start), 3*time.Minute)
+	})
+}
+
+func TestRedriveWaitsUntilItsTaskIsListed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, dead := newDeadLetters(t)
+		other := onSQS(t, server.Queue("other"))
+		for range 10 { // a full list
+			_, err := dead.Redrive(t.Context(), other, 0)
+			require.NoError(t, err)
+			time.Sleep(time.Minute)
+		}
+		_, err := dead.SendBatch(t.Context(), []memsqs.SendInput{{Body: "a"}, {Body: "b"}})
+		require.NoError(t, err)
+
+		var lists []middleware.InitializeOutput
+		lag := middleware.InitializeMiddlewareFunc("lag", func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+			out, metadata, err := next.HandleInitialize(ctx, in)
+			if _, ok := out.Result.(*sqs.ListMessageMoveTasksOutput); ok {
+				lists = append(lists, out)
+				out = lists[max(0, len(lists)-2)]
+			}
+			return out, metadata, err
+		})
+		client := awssqstest.NewClient(server, func(o *sqs.Options) {
+			o.BaseEndpoint = new("http://127.0.0.1:9324")
+			o.APIOptions = append(o.APIOptions, func(s *middleware.Stack) error { return s.Initialize.Add(lag, middleware.Before) })
+		})
+		moved, err := awssqs.NewQueue(client, "dead").Redrive(t.Context(), other, 1)
+		require.NoError(t, err)
+		require.Equal(t, 2, moved)
+		require.Zero(t, server.Queue("dead").Stats().Messages)
 	})
 }
