@@ -16,7 +16,7 @@ type attempt struct {
 	timeoutAt instant       // zero without a HandlerTimeout
 	timeLeft  time.Duration // of the HandlerTimeout, at began
 	lateEnd   instant       // replaces the end of the Grace if the handler began after it
-	flush     func()        // while collecting: ends the wait of the Batch
+	hurried   chan struct{} // closed when the lease is urgent; nil until a Batch needs it
 	owner     *lease        // while blocked: whose handler still runs
 	followers []*lease      // blocked by this handler
 	overdue   bool          // timeoutAt has passed
@@ -32,7 +32,7 @@ func (a *attempt) init(l *lease) {
 
 // startClock starts the times of the handler.
 func (l *lease) startClock(now instant) {
-	l.began, l.overdue, l.flush = now, false, nil
+	l.began, l.overdue = now, false
 	if l.run.HandlerTimeout > 0 {
 		l.timeoutAt = now.add(l.timeLeft)
 		wall := time.Now()
@@ -44,20 +44,21 @@ func (l *lease) startClock(now instant) {
 	l.enter(handling)
 }
 
-// collect stops the times of the handler while the message waits in a Batch. The run calls flush
+// collect stops the times of the handler while the message waits in a Batch. The result is closed
 // when the message cannot wait any longer. The state must not be locked.
-func (l *lease) collect(flush func()) {
+func (l *lease) collect() <-chan struct{} {
 	now := l.run.lock()
-	defer l.run.mu.Unlock()
-	switch {
-	case l.urgent:
-		flush()
-	case l.state == handling && l.ctx.Err() == nil:
-		l.timeLeft -= now.sub(l.began)
-		l.flush = flush
-		l.enter(collecting)
-		l.run.wake(now)
+	defer l.run.unlock()
+	if l.hurried == nil {
+		if l.hurried = make(chan struct{}); l.urgent {
+			close(l.hurried)
+		}
 	}
+	if !l.urgent && l.state == handling && l.ctx.Err() == nil {
+		l.timeLeft -= now.sub(l.began)
+		l.enter(collecting)
+	}
+	return l.hurried
 }
 
 // resume ends what collect has begun.

@@ -85,6 +85,9 @@ func TestBatchReportsFailuresByIndex(t *testing.T) {
 			return &memsqs.BatchError{Failed: map[int]error{-1: errors.New("no")}}
 		}, 10, 0},
 		"a panic": {func([]memsqs.Message) error { panic("no") }, 10, 0},
+		"a panic with a Permanent error of one": {func([]memsqs.Message) error {
+			panic(&memsqs.BatchError{Failed: map[int]error{0: pubsub.Permanent(errors.New("never"))}})
+		}, 10, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -170,6 +173,41 @@ func TestBatchWorksWithoutAConsumer(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, errThrottled, handler(t.Context(), memsqs.Message{}))
 		require.NoError(t, <-first)
+	})
+}
+
+func TestStopEndsAllBatchesOfAMessage(t *testing.T) {
+	for _, wait := range []time.Duration{time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			q, _ := withDeadLetters(t, 1)
+			send(t, q, "a")
+			store := func(ctx context.Context, _ []memsqs.Message) error { return ctx.Err() }
+			rows, archive := pubsub.Batch(10, wait, store), pubsub.Batch(10, time.Hour, store)
+			runFor(t, &pubsub.Consumer{Queue: q, Handler: func(ctx context.Context, m memsqs.Message) error {
+				archived := make(chan error)
+				go func() { archived <- archive(ctx, m) }()
+				return errors.Join(rows(ctx, m), <-archived)
+			}}, time.Minute)
+			require.EqualValues(t, 1, q.Stats().Deleted)
+		})
+	}
+}
+
+func TestConsumersThatShareABatchHandlerStopAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJournal()
+		handler := pubsub.Batch(10, time.Minute, func(_ context.Context, msgs []memsqs.Message) error {
+			j.add("got %d", len(msgs))
+			return nil
+		})
+		a, b := newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{})
+		send(t, a, "a")
+		send(t, b, "b", "c")
+		stop := start(t, &pubsub.Consumer{Queue: a, Handler: handler})
+		runFor(t, &pubsub.Consumer{Queue: b, Handler: handler}, time.Second)
+		j.until(t, 100)
+		require.NoError(t, stop())
+		require.Equal(t, []string{"1 got 2", "60 got 1"}, j.lines)
 	})
 }
 

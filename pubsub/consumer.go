@@ -149,7 +149,7 @@ type Rate struct {
 
 // Hooks are functions for metrics and tests. Each can be nil. They can be called
 // concurrently. A hook must return soon, because a handler or a call to the queue waits
-// for it.
+// for it. The Consumer does not recover from a panic in a hook.
 //
 // After Received, there is one call of Deleted, Released or LeaseLost for each message. For a dead letter,
 // there is a call of DeadLettered, and then one of Deleted.

@@ -46,8 +46,7 @@ func (v *verdict) Unwrap() error { return v.error }
 // A failure is the end of an attempt that has not succeeded.
 type failure struct {
 	err     error
-	verdict *verdict // in err, or nil
-	stopped bool     // the Grace was over
+	stopped bool // the Grace was over
 
 	// The policy sets the rest.
 	reason string        // the text of err, valid in an attribute
@@ -121,7 +120,8 @@ var (
 
 // decide completes f. The message can be hidden for at most longest. The state must not be locked.
 func (p *policy) decide(l *lease, f *failure, o *outlook, longest time.Duration) {
-	r, v := p.run, f.verdict
+	r := p.run
+	v, _ := errors.AsType[*verdict](f.err)
 	switch {
 	case f.stopped:
 		if !errors.Is(f.err, ErrStopped) {

@@ -75,6 +75,9 @@ func (l *lease) follow(owner *lease) {
 	if l.ID == owner.ID && owner.state != collecting {
 		l.timeoutAt = owner.timeoutAt // after that, other receivers get their chance
 	}
+	if l.ID == owner.ID {
+		l.lateEnd = owner.lateEnd // or each duplicate would prolong a stop
+	}
 	l.enter(blocked)
 }
 
@@ -98,15 +101,21 @@ var errExit = errors.New("pubsub: the handler has ended its goroutine")
 func (h *handlers) handle(l *lease) {
 	r, began := h.run, l.began
 	err := errExit
-	var says *verdict
-	defer func() { // runs even if the handler calls runtime.Goexit
+	var f *failure
+	// Both run even if the handler or a hook calls runtime.Goexit.
+	defer func() {
+		l.cancel(nil)
+		now := r.lock()
+		defer r.unlock()
+		h.returned(l, f, now)
+	}()
+	defer func() {
 		if v := recover(); v != nil {
 			err = &PanicError{Value: v, Stack: debug.Stack()}
-			says, _ = errors.AsType[*verdict](err)
 		}
-		var f *failure
 		if err != nil {
-			f = &failure{err: err, verdict: says, stopped: errors.Is(context.Cause(l.ctx), ErrStopped)}
+			err = unwrappable(err)
+			f = &failure{err: err, stopped: errors.Is(context.Cause(l.ctx), ErrStopped)}
 			if p, ok := errors.AsType[*PanicError](err); ok {
 				r.log(slog.LevelError, "handler panicked", l, "panic", p.Value, "stack", string(p.Stack))
 			} else {
@@ -119,15 +128,19 @@ func (h *handlers) handle(l *lease) {
 		if r.Hooks.Handled != nil {
 			r.Hooks.Handled(*l.Message, err, r.clock().sub(began))
 		}
-		l.cancel(nil)
-		now := r.lock()
-		defer r.unlock()
-		h.returned(l, f, now)
 	}()
-	if err = r.Handler(l.ctx, *l.Message); err != nil {
-		// This panics for some nil pointers, so it must come before the recover.
-		says, _ = errors.AsType[*verdict](err)
-	}
+	err = r.Handler(l.ctx, *l.Message)
+}
+
+// unwrappable returns err, or the panic of package errors if err has a nil pointer at some depth.
+func unwrappable(err error) (safe error) {
+	defer func() {
+		if v := recover(); v != nil {
+			safe = &PanicError{Value: v, Stack: debug.Stack()}
+		}
+	}()
+	_ = errors.Is(err, errExit) // visits all errors in err
+	return err
 }
 
 // returned notes that a handler has returned. f is nil if it has succeeded.

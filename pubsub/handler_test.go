@@ -2,6 +2,7 @@ package pubsub_test
 
 import (
 	"context"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,10 +51,37 @@ func TestHandlerThatHangsBlocksOnlyItselfAndItsGroup(t *testing.T) {
 func TestNilPointerAsAnErrorFailsOnlyItsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, err := range []error{(*memsqs.BatchError)(nil), (*memsqs.Error)(nil), (*pubsub.PanicError)(nil)} {
-			q, dead := withDeadLetters(t, 1)
-			send(t, q, "a")
-			require.NoError(t, (&pubsub.Consumer{Queue: q, Handler: newJournal().failing(1, err)}).Drain(t.Context()))
-			require.NotEmpty(t, reason(t, dead))
+			for _, handler := range []func(context.Context, memsqs.Message) error{
+				newJournal().failing(1, err),
+				newJournal().failing(1, pubsub.RetryAfter(time.Second, err)),
+				func(context.Context, memsqs.Message) error { panic(err) },
+			} {
+				q, dead := withDeadLetters(t, 1)
+				send(t, q, "a")
+				require.NoError(t, (&pubsub.Consumer{Queue: q, Handler: handler}).Drain(t.Context()))
+				require.NotEmpty(t, reason(t, dead))
+			}
 		}
 	})
+}
+
+// That is what t.Fatal does in a hook.
+func TestHookThatEndsItsGoroutineDoesNotBlockTheStop(t *testing.T) {
+	for name, hooks := range map[string]pubsub.Hooks{
+		"Received":     {Received: func([]memsqs.Message, time.Duration) { runtime.Goexit() }},
+		"Handled":      {Handled: func(memsqs.Message, error, time.Duration) { runtime.Goexit() }},
+		"Released":     {Released: func(memsqs.Message, time.Duration) { runtime.Goexit() }},
+		"DeadLettered": {DeadLettered: func(memsqs.Message, error) { runtime.Goexit() }},
+		"Deleted":      {Deleted: func(memsqs.Message) { runtime.Goexit() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, _ := withDeadLetters(t, 2)
+				send(t, q, "a", "b")
+				j := newJournal()
+				runFor(t, &pubsub.Consumer{Queue: q, Hooks: hooks, Handler: j.failing(2, errThrottled)}, 4*time.Second)
+				require.LessOrEqual(t, time.Since(j.start), 30*time.Second)
+			})
+		})
+	}
 }

@@ -64,11 +64,12 @@ const (
 	expire
 )
 
-// newLease returns the lease of a message that has just arrived. The state need not be locked.
+// newLease returns the lease of a message that has just arrived, at wall on the queue's clock. The
+// state need not be locked.
 func (r *run) newLease(m *memsqs.Message, c *receiveCall, now instant, wall time.Time) *lease {
 	l := &lease{Message: m, run: r, received: now, length: c.timeout}
 	l.attempt.init(l)
-	// The lease began during the receive. InvisibleUntil says when, unless the queue has another clock.
+	// The lease began during the receive. InvisibleUntil says when, unless wall is wrong.
 	hidden := min(max(m.InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
 	l.deadline = now.add(hidden)
 	l.limit = l.deadline.add(r.leases.longest - c.timeout - min(c.began.sub(c.first), attemptMemory))
@@ -95,12 +96,13 @@ func (l *lease) next() (due instant, next event) {
 		}
 	}
 	stop := &l.run.stop
+	if stop.begun && !l.urgent && (l.state == waiting || l.hurried != nil) { // it can be in several batches
+		at(stop.began, hurry)
+	}
 	switch l.state {
 	case waiting, collecting:
 		switch {
-		case l.urgent:
-		case stop.begun:
-			at(stop.began, hurry)
+		case l.urgent || stop.begun:
 		case l.outlook != nil:
 			// Leave the handler its time before the lease or the message ends.
 			end := earliest(l.limit, l.outlook.expires)
@@ -164,8 +166,8 @@ func (l *lease) fire(now instant) {
 		r.policy.inspect(l)
 	case hurry:
 		l.urgent = true
-		if l.flush != nil {
-			l.flush()
+		if l.hurried != nil {
+			close(l.hurried)
 		}
 	case giveUp:
 		err := fmt.Errorf("%w: %w", ErrLeaseLost, errNoReturn)

@@ -165,3 +165,14 @@ func TestVisibilityTimeoutNearTheTimeOfACall(t *testing.T) {
 		}
 	}
 }
+
+// While a ManualClock stands still, a poll can last longer than the visibility timeout.
+func TestLongPollOnAnotherClockLeavesTheWholeLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{Clock: memsqs.NewManualClock(time.Now())})
+		j := newJournal()
+		time.AfterFunc(time.Minute, func() { send(t, q, "a") })
+		runFor(t, &pubsub.Consumer{Queue: q, Hooks: j.hooks(), Handler: j.sleeper(time.Second)}, 2*time.Minute)
+		require.Equal(t, []string{"61 deleted a"}, j.of("deleted", "lost"))
+	})
+}

@@ -16,7 +16,8 @@ import (
 type receiver struct {
 	run    *run
 	fifo   bool
-	direct bool // see isDirect
+	direct bool         // see isDirect
+	clock  memsqs.Clock // of a queue in process, or nil
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -61,6 +62,9 @@ const (
 func (v *receiver) init(r *run) {
 	// The size is 1 until a message shows that the queue is not FIFO.
 	*v = receiver{run: r, fifo: isFIFO(r.Queue), direct: isDirect(r.Queue), most: 1, size: 1}
+	if q, ok := r.Queue.(memsqs.AnyQueue); ok {
+		v.clock = q.Config().Clock
+	}
 	v.ctx, v.cancel = context.WithCancel(r.stop.calls)
 }
 
@@ -269,6 +273,9 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 		}
 		wall := time.Now()
 		now := r.instantOf(wall)
+		if v.clock != nil {
+			wall = v.clock.Now()
+		}
 		c.waited = c.waited || wall.Sub(msgs[0].SentAt) < now.sub(c.began)
 		if r.Hooks.Received != nil && r.stop.calls.Err() == nil {
 			r.Hooks.Received(msgs, now.sub(began))

@@ -179,3 +179,21 @@ func TestStopDoesNotWaitForAFullDeadLetterQueue(t *testing.T) {
 		require.Equal(t, []string{"a"}, bodies(q))
 	})
 }
+
+func TestDuplicatesDoNotProlongTheStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := memsqs.NewManualClock(time.Now())
+		q := newQueue(t, memsqs.Config{Clock: clock})
+		send(t, q, "a")
+		j := newJournal()
+		stop := start(t, &pubsub.Consumer{Queue: q, Grace: time.Second, Hooks: j.hooks(), Handler: j.waiter(errThrottled)})
+		for i := range 9 {
+			j.until(t, float64(2*i)) // a poll that ends empty is followed by a pause
+			clock.Advance(30 * time.Second)
+		}
+		j.until(t, 18)
+		require.GreaterOrEqual(t, len(j.of("received")), 9)
+		require.NoError(t, stop())
+		require.LessOrEqual(t, time.Since(j.start), (18+1+6)*time.Second)
+	})
+}
