@@ -248,3 +248,11 @@ func (q wrappedSender) Send(ctx context.Context, in memsqs.SendInput) (result me
 	})
 	return result, err
 }
+
+func (q wrappedSender) SendBatch(ctx context.Context, in []memsqs.SendInput) (results []memsqs.SendResult, err error) {
+	err = q.net.call(ctx, "Send", func() (err error) {
+		results, err = q.fifoSender.SendBatch(ctx, in)
+		return err
+	})
+	return results, err
+}

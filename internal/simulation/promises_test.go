@@ -193,7 +193,7 @@ func (w *world) checkTried(d *delivery) {
 
 func (w *world) checkReason(m *message) {
 	d := m.latest()
-	if m.dead == 0 || d.unlucky() || d.receives < d.life.attempts && m.reason == "" { // a later life allows fewer
+	if m.dead == 0 || d.unlucky() || d.receives < d.life.attempts && d.deadLettered == 0 && m.reason == "" { // a later life allows fewer
 		return
 	}
 	hooked := slices.ContainsFunc(m.deliveries, func(d *delivery) bool { return d.deadLettered != 0 })
@@ -207,6 +207,10 @@ func (w *world) checkReason(m *message) {
 func (w *world) checkExpiry(d *delivery) {
 	if d.arrived != 0 && len(d.ends) != 1 && !d.cutOff() {
 		w.broken(3, "the hooks report the ends %v for %v", d.ends, d)
+	}
+	final := d.receives >= d.life.attempts || d.permanent && !d.interrupted()
+	if final && d.is("released") && (w.queuePolicy || w.consumerPolicy) && !w.disturbed(d.exited, d.ended) {
+		w.broken(3, "%v has failed for good, but was given back", d)
 	}
 	if !d.is("released") || d.hiddenUntil < d.expires+w.slack() || w.disturbed(d.exited, d.ended) {
 		return
@@ -343,7 +347,7 @@ func (l *life) checkReturns(own []*delivery) {
 			w.broken(5, "Run returned %v after its Grace", r.at-end)
 		case r.err != nil && !(l.drain && errors.Is(r.err, context.Canceled)), !l.drain && r.at < l.stopped:
 			w.broken(5, "Run returned %v at %v", r.err, r.at)
-		case l.drain && !w.disturbed(l.began, r.at):
+		case l.drain:
 			l.checkDrain(r, own)
 		}
 	}
@@ -368,11 +372,13 @@ func (l *life) checkDrain(r runResult, own []*delivery) {
 			work = append(work, span{d.ended, min(d.hiddenUntil+w.slack(), d.message.left+time.Minute)}) // counts can lag
 		}
 	}
-	if r.err == nil && firstGap(queued, l.began, 0) > r.at {
+	disturbed := w.disturbed(l.began, r.at)
+	// If the count lags, nothing shows a message that a lost receive has taken.
+	if r.err == nil && firstGap(queued, l.began, 0) > r.at && !(l.countsLag && w.net.down(l.began, r.at, lost)) {
 		w.broken(5, "Drain returned at %v, but messages were left", r.at)
 	}
 	patience := 101*time.Millisecond + 3*w.slack()
-	if done := firstGap(work, l.began, patience); done+patience < min(r.at, l.stopped) {
+	if done := firstGap(work, l.began, patience); done+patience < min(r.at, l.stopped) && !disturbed {
 		w.broken(5, "Drain returned at %v, but nothing was left at %v", r.at, done)
 	}
 }

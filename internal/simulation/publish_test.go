@@ -73,7 +73,11 @@ func (w *world) publishToLimit() {
 		w.broken(8, "%d of %d messages are in the queue after %v", len(stored), len(in), err)
 	}
 	for i, err := range batch.Failed {
-		if len(stored) < limit.MaxMessages && len(in[i].Body) <= room && !errors.Is(err, pubsub.ErrHeldBack) {
+		heldBack := false
+		for earlier := range batch.Failed {
+			heldBack = heldBack || w.fifo && earlier < i && in[earlier].GroupID == in[i].GroupID
+		}
+		if len(stored) < limit.MaxMessages && len(in[i].Body) <= room && !heldBack {
 			w.broken(8, "there is room for a message that has failed: %v", err)
 			return
 		}
@@ -113,8 +117,10 @@ func (w *world) publishToTopic() {
 	net := &network{w: w, latency: d.moment(time.Second / 10), outages: []outage{{span{w.now(), w.now() + d.moment(time.Second)}, "", pick(d, refused, lost)}}}
 	topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: a}, {Queue: wrappedSender{b, net}, Attempts: 10}}}
 	var calls sync.WaitGroup
+	sent := 0
 	for i := range 4 {
 		in := w.drawMessages(fmt.Sprint(i, "-"), 3)
+		sent += len(in)
 		calls.Go(func() {
 			if err := topic.PublishAll(context.Background(), in); err != nil {
 				w.broken(8, "the Topic has failed: %v", err)
@@ -123,6 +129,9 @@ func (w *world) publishToTopic() {
 		time.Sleep(pick(d, 0, d.moment(time.Second)))
 	}
 	calls.Wait()
+	if inA, inB := a.Stats().Messages, b.Stats().Messages; inA != sent || inB != sent {
+		w.broken(8, "the queues of a Topic have %d and %d of %d messages", inA, inB, sent)
+	}
 	other := bodies(b)
 	for group, order := range bodies(a) {
 		if !slices.Equal(order, other[group]) {
