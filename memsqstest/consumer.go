@@ -129,9 +129,13 @@ type consumerCheck struct {
 	run func(context.Context, *Env) error
 
 	// From the first scenario:
-	handles bool    // the consumer calls Env.Handle
-	known   []*kind // of faults
+	handles     bool          // the consumer calls Env.Handle
+	known       []*kind       // of faults
+	handlerTime time.Duration // for ServeOptions
 }
+
+// maxHandlerTime is how long a consumer can keep a message with Loopback, outside of Env.Handle.
+const maxHandlerTime = 6 * time.Second
 
 func (c *consumerCheck) validate() error {
 	var names []string
@@ -159,6 +163,7 @@ func (o *ConsumerOptions) allFIFO() bool { return strings.HasSuffix(o.QueueName,
 // learn keeps what the first scenario has shown.
 func (c *consumerCheck) learn(first outcome) {
 	c.handles = first.handles
+	c.handlerTime = min(defaultHandlerTime+2*first.took, maxHandlerTime)
 	for _, f := range first.findings {
 		c.known = append(c.known, f.kind)
 	}

@@ -273,6 +273,23 @@ func TestCheckConsumerPasses(t *testing.T) {
 	})
 }
 
+func TestLoopbackWaitsForLateDeletes(t *testing.T) {
+	late := loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		if env.Handle(ctx, m.Body) == nil {
+			time.AfterFunc(time.Second, func() { remove(env, m) })
+		}
+	}}
+	var queues []*memsqstest.Queue
+	require.Empty(t, memsqstest.Findings(t, "large message", options{Loopback: true}, func(ctx context.Context, env *memsqstest.Env) error {
+		queues = append(queues, env.Queue)
+		return late.run(ctx, env)
+	}))
+	require.Len(t, queues, 2)
+	for _, q := range queues {
+		require.EqualValues(t, 1, q.Stats().Received)
+	}
+}
+
 func TestCheckConsumerSaysWhatItSkips(t *testing.T) {
 	output := inProcess(t, true, func() {
 		memsqstest.CheckConsumer(t, options{Skip: []string{"outage"}}, loop{message: func(_ context.Context, env *memsqstest.Env, m memsqs.Message) {

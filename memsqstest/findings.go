@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"testing"
+	"time"
 )
 
 // A kind is a kind of fault of a consumer.
@@ -94,7 +95,8 @@ type finding struct {
 type outcome struct {
 	scenario scenario
 	findings []finding
-	handles  bool // the consumer has called Env.Handle
+	handles  bool          // the consumer has called Env.Handle
+	took     time.Duration // from the first receive until the queue was empty
 	log      string
 }
 

@@ -25,6 +25,8 @@ type ServeOptions struct {
 	HandlerTime time.Duration
 }
 
+const defaultHandlerTime = 400 * time.Millisecond
+
 // An Endpoint serves queues and topics on a loopback address, for one test.
 type Endpoint struct {
 	URL    string          // as in "http://127.0.0.1:41234"
@@ -79,7 +81,7 @@ func serve(t testing.TB, opts ServeOptions) *Endpoint {
 	if opts.HandlerTime < 0 {
 		t.Fatalf("memsqstest: HandlerTime is %v; it must not be negative", opts.HandlerTime)
 	}
-	e := &Endpoint{t: t, clock: memsqs.NewManualClock(time.Now()), handlerTime: cmp.Or(opts.HandlerTime, 400*time.Millisecond)}
+	e := &Endpoint{t: t, clock: memsqs.NewManualClock(time.Now()), handlerTime: cmp.Or(opts.HandlerTime, defaultHandlerTime)}
 	var err error
 	if e.Server, err = newServer(sqshttp.Options{Clock: e.clock, OnAdd: e.added}); err != nil {
 		t.Fatal(err)

@@ -35,8 +35,9 @@ type trial struct {
 
 	mu       sync.Mutex // guards the fields below; locked before the queues
 	tasks    []*task
-	handles  bool   // the consumer calls Env.Handle
-	exit     string // how the consumer has last ended by itself
+	handles  bool          // the consumer calls Env.Handle
+	exit     string        // how the consumer has last ended by itself
+	took     time.Duration // see outcome
 	findings []finding
 	log      string
 }
@@ -46,7 +47,7 @@ func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
 	t.Helper()
 	r := &trial{ConsumerOptions: c.ConsumerOptions, scenario: s, run: c.run, pace: c.pace(), known: c.known, handles: c.handles}
 	if c.Loopback {
-		e := serve(t, ServeOptions{})
+		e := serve(t, ServeOptions{HandlerTime: cmp.Or(c.handlerTime, maxHandlerTime)})
 		defer e.close()
 		r.play(t, e)
 	} else {
@@ -54,7 +55,7 @@ func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return outcome{s, slices.Clone(r.findings), r.handles, r.log}
+	return outcome{s, slices.Clone(r.findings), r.handles, r.took, r.log}
 }
 
 // playInBubble plays the scenario in a bubble. It abandons the bubble if goroutines remain in it,
@@ -121,6 +122,7 @@ func (r *trial) setUp(t *testing.T, e *Endpoint) (err error) {
 		return err
 	}
 	cfg.Name, cfg.VisibilityTimeout = cmp.Or(r.QueueName, "queue"+suffix), new(cmp.Or(r.VisibilityTimeout, 30*time.Second))
+	cfg.Retention -= 24 * time.Hour // or a pubsub.Consumer warns
 	cfg.DeadLetterQueue, cfg.MaxReceiveCount = r.dead, cmp.Or(r.scenario.maxReceives, 5)
 	if r.queue, err = create(t, cfg); err != nil {
 		return err
@@ -226,12 +228,17 @@ func (r *trial) waitForPoll() {
 func (r *trial) drain() {
 	progress, progressed := 0, time.Now()
 	changes, changed := 0, time.Now()
+	untouched := time.Now() // the latest look before the first receive
 	r.wait(math.MaxInt64, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		running := r.consumer.running > 0 || slices.ContainsFunc(r.interrupted, func(e *Env) bool { return e.running > 0 })
 		stats := r.queue.Stats()
+		if stats.Received == 0 {
+			untouched = time.Now()
+		}
 		if stats.Messages == 0 && !running {
+			r.took = max(r.took, time.Since(untouched))
 			return true
 		}
 		if n := r.queue.log.changeCount(); n != changes || running {
