@@ -219,7 +219,11 @@ func (l *lease) lose(why error) {
 	if l.state == deadLettering {
 		level = slog.LevelError
 	}
-	l.end(l.deadline)
+	back := l.deadline
+	if l.state == releasing && why == errExpired { // nobody knows whether the release has taken effect
+		back = r.now.add(max(l.length, l.failure.after))
+	}
+	l.end(back)
 	err := fmt.Errorf("%w: %w", ErrLeaseLost, why)
 	l.cancel(err)
 	r.report(func() {

@@ -113,6 +113,12 @@ func (d *delivery) blocked() bool {
 	})
 }
 
+// followsLate reports whether d is a duplicate of a message whose handler began after the Grace.
+// Both share one second.
+func (d *delivery) followsLate(o *delivery) bool {
+	return d.excludes(o) && o.message == d.message && o.try != nil && d.life.graceEnd() <= o.try.from && o.try.to <= d.try.from
+}
+
 // interrupted reports whether the handler was still running at the end of the Grace.
 func (d *delivery) interrupted() bool { return d.exited >= d.life.graceEnd() }
 
@@ -181,7 +187,7 @@ func (w *world) checkTried(d *delivery) {
 	t, end := d.try, d.life.graceEnd()
 	coincides := func(d *delivery) bool { return d.entered == end || d.entered+d.life.batchWait == end } // it began just before
 	switch {
-	case d.unlucky():
+	case d.unlucky(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
 	case t == nil && !d.blocked():
 		w.broken(2, "%v used up a receive without a handler", d)
 	case t != nil && t.cause != nil && t.from == t.to && !slices.ContainsFunc(t.deliveries, coincides) && !d.is("lost"):
@@ -241,6 +247,11 @@ func (w *world) checkContext(d *delivery) {
 	}
 	if t.from > stop || t.from == stop && t.to > stop {
 		stop = t.from + time.Second
+		for _, o := range w.deliveries() {
+			if d.followsLate(o) && t.cause != nil && t.to == max(t.from, o.try.from+time.Second) {
+				stop = min(stop, t.to)
+			}
+		}
 	}
 	switch {
 	case t.obeys && t.to > min(timeout, stop),
