@@ -60,12 +60,12 @@ func open(ctx context.Context, where string) (jobs, failed queue, closeQueues fu
 		}
 		newQueue, closeQueues = store.Queue, store.Close
 	}
-	// After its retention, a queue drops a message. A failed job keeps its age, so it needs more.
+	// After its retention, a queue drops a message. A failed job keeps its age.
 	const day = 24 * time.Hour
 	f, err := newQueue(memsqs.Config{Name: "jobs-failed", Retention: 14 * day})
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	j, err := newQueue(memsqs.Config{Name: "jobs", Retention: 10 * day, DeadLetterQueue: f, MaxReceiveCount: maxReceiveCount})
+	j, err := newQueue(memsqs.Config{Name: "jobs", Retention: 14 * day, DeadLetterQueue: f, MaxReceiveCount: maxReceiveCount})
 	return localQueue{j}, localQueue{f}, closeQueues, err
 }
