@@ -3,8 +3,8 @@ module github.com/memsqs/memsqs/cmd/memsqs
 go 1.26.0
 
 require (
-	github.com/memsqs/memsqs v0.1.0
-	github.com/memsqs/memsqs/durable v0.1.0
+	github.com/memsqs/memsqs v0.0.0-20261225032640-d9159aab85af
+	github.com/memsqs/memsqs/durable v0.0.0-20261225032658-3f433675322a
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -5,9 +5,9 @@ go 1.26.0
 require (
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.2
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.53.0
-	github.com/memsqs/memsqs v0.1.0
-	github.com/memsqs/memsqs/awssqs v0.1.0
-	github.com/memsqs/memsqs/otelmemsqs v0.1.0
+	github.com/memsqs/memsqs v0.0.0-20261225032640-d9159aab85af
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261225032658-3f433675322a
+	github.com/memsqs/memsqs/otelmemsqs v0.0.0-20261225032658-3f433675322a
 	github.com/prometheus/client_golang v1.25.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel/exporters/prometheus v0.70.0

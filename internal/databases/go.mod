@@ -6,10 +6,10 @@ require (
 	github.com/aws/aws-sdk-go-v2 v1.48.0
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.53.0
 	github.com/jackc/pgx/v5 v5.13.0
-	github.com/memsqs/memsqs v0.1.0
-	github.com/memsqs/memsqs/awssqs v0.1.0
-	github.com/memsqs/memsqs/durable v0.1.0
-	github.com/memsqs/memsqs/outbox v0.1.0
+	github.com/memsqs/memsqs v0.0.0-20261225032640-d9159aab85af
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261225032658-3f433675322a
+	github.com/memsqs/memsqs/durable v0.0.0-20261225032658-3f433675322a
+	github.com/memsqs/memsqs/outbox v0.0.0-20261225032658-3f433675322a
 	github.com/stretchr/testify v1.12.1
 	modernc.org/sqlite v1.64.0
 )
