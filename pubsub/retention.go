@@ -9,9 +9,6 @@ import (
 	"github.com/memsqs/memsqs"
 )
 
-// lookupTime is how long a message waits for a queue to tell its retention.
-const lookupTime = 2 * time.Second
-
 // A retentionCache remembers the retention of a distant queue. It has its own lock.
 type retentionCache struct {
 	mu       sync.Mutex // guards the fields below
