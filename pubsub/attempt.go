@@ -116,3 +116,12 @@ func (c *attemptContext) expire() {
 	close(c.done)
 	c.child()
 }
+
+// QueueName returns the name of the queue whose message a handler has. The context must be that of
+// the handler, or a child of it. Otherwise, or if the queue has no name, the result is empty.
+func QueueName(ctx context.Context) string {
+	if l, ok := ctx.Value(leaseKey{}).(*lease); ok {
+		return Describe(l.run.Queue).Name()
+	}
+	return ""
+}
