@@ -3,6 +3,8 @@ package outbox
 import (
 	"context"
 	"database/sql"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -48,6 +50,17 @@ func (b *Box) Stats(ctx context.Context) (map[string]Stats, error) {
 		stats[c.queue] = c.Stats
 	}
 	return stats, nil
+}
+
+// Report calls report with the [Box.Stats] of each queue, in the order of their names. The packages
+// page and otelmemsqs use it.
+func (b *Box) Report(ctx context.Context, report func(queue string, waiting, due, refused int, oldestDue time.Time)) error {
+	stats, err := b.Stats(ctx)
+	for _, queue := range slices.Sorted(maps.Keys(stats)) {
+		s := stats[queue]
+		report(queue, s.Waiting, s.Due, s.Refused, s.OldestDue)
+	}
+	return err
 }
 
 // A Refusal is a message that its queue has refused, for example because the queue has a smaller
