@@ -2,7 +2,6 @@ package awssqs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
-	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 const (
@@ -195,13 +194,7 @@ func persist(ctx context.Context, call func(context.Context) error) error {
 }
 
 // isFinal reports whether SQS has refused a call, and would refuse it again.
-func isFinal(err error) bool {
-	if api, ok := errors.AsType[apiError](err); ok {
-		return !api.retryable
-	}
-	_, refused := errors.AsType[*memsqs.Error](err)
-	return refused
-}
+func isFinal(err error) bool { return pubsub.Description{}.Judge(err) != pubsub.TryAgain }
 
 // sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {

@@ -1,6 +1,7 @@
 package otelmemsqs
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -38,7 +39,7 @@ func Inject(ctx context.Context, in *memsqs.SendInput) {
 	*in = batch[0]
 }
 
-// inject is Inject for the messages of a batch. Each can have maxMessageSize bytes.
+// inject is Inject for the messages of a batch. Each can have maxMessageSize bytes, if that is not 0.
 func inject(ctx context.Context, batch []memsqs.SendInput, maxMessageSize int) {
 	if !trace.SpanContextFromContext(ctx).IsValid() && baggage.FromContext(ctx).Len() == 0 {
 		return
@@ -60,7 +61,7 @@ func inject(ctx context.Context, batch []memsqs.SendInput, maxMessageSize int) {
 		add := func(name string, most int) bool {
 			size := len(name) + len("String") + len(fields[name])
 			_, taken := in.Attributes[name]
-			if fields[name] == "" || taken || len(in.Attributes) >= most || size > min(room, maxMessageSize-in.Size()) {
+			if fields[name] == "" || taken || len(in.Attributes) >= most || size > min(room, cmp.Or(maxMessageSize, maxSize)-in.Size()) {
 				return false
 			}
 			if in.Attributes == nil {

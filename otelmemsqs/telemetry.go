@@ -149,7 +149,7 @@ func (t Telemetry) Observe(queues func() []memsqs.AnyQueue) error {
 // attributes returns the attributes of spans and metrics for an operation on a queue.
 func attributes(name string, queue any, operation string, operationType attribute.KeyValue) []attribute.KeyValue {
 	system := semconv.MessagingSystemNameAWSSQS
-	if _, ok := queue.(memsqs.AnyQueue); ok {
+	if pubsub.Describe(queue).Local != nil {
 		system = semconv.MessagingSystemNameKey.String("memsqs")
 	}
 	return []attribute.KeyValue{system, semconv.MessagingDestinationName(name), semconv.MessagingOperationName(operation), operationType}
@@ -202,7 +202,7 @@ var buckets = metric.WithExplicitBucketBoundaries(0.005, 0.01, 0.025, 0.05, 0.07
 //
 // The metrics are messaging.client.sent.messages and messaging.client.operation.duration.
 func (t Telemetry) Sender(name string, queue pubsub.Sender) pubsub.Sender {
-	s := &sender{Sender: queue, name: "send " + name, tracer: t.tracer(), attributes: attributes(name, queue, "send", semconv.MessagingOperationTypeSend)}
+	s := &sender{Sender: queue, queue: pubsub.Describe(queue), name: "send " + name, tracer: t.tracer(), attributes: attributes(name, queue, "send", semconv.MessagingOperationTypeSend)}
 	s.succeeded = metric.WithAttributeSet(attribute.NewSet(s.attributes...))
 	var errs [2]error
 	s.sent, errs[0] = t.meter().Int64Counter("messaging.client.sent.messages", metric.WithUnit("{message}"), metric.WithDescription("Messages that the program has tried to send."))
@@ -220,6 +220,7 @@ func handle(errs ...error) {
 
 type sender struct {
 	pubsub.Sender
+	queue      pubsub.Description
 	name       string // of the spans
 	tracer     trace.Tracer
 	attributes []attribute.KeyValue
@@ -229,10 +230,7 @@ type sender struct {
 }
 
 // FIFO reports whether the queue is a FIFO queue.
-func (s *sender) FIFO() bool {
-	q, ok := s.Sender.(interface{ FIFO() bool })
-	return ok && q.FIFO()
-}
+func (s *sender) FIFO() bool { return s.queue.FIFO }
 
 // Unwrap returns the queue, so that packages pubsub and outbox can read its configuration.
 func (s *sender) Unwrap() pubsub.Sender { return s.Sender }
@@ -274,11 +272,7 @@ func (s *sender) trace(ctx context.Context, batch []memsqs.SendInput, send func(
 		}
 	}
 	ctx, span := s.tracer.Start(ctx, s.name, trace.WithSpanKind(kind), trace.WithAttributes(s.attributes...), trace.WithLinks(links...))
-	maxMessageSize := maxSize
-	if q, ok := s.Sender.(memsqs.AnyQueue); ok {
-		maxMessageSize = q.Config().MaxMessageSize
-	}
-	inject(ctx, batch, maxMessageSize)
+	inject(ctx, batch, s.queue.Config().MaxMessageSize)
 	err := send(ctx)
 	end(span, err)
 	set := s.succeeded

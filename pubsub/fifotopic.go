@@ -40,10 +40,10 @@ func (t *FIFOTopic) Publish(ctx context.Context, in memsqs.SendInput) error {
 func (t *FIFOTopic) PublishAll(ctx context.Context, in []memsqs.SendInput) error {
 	subscriptions := make([]Subscription, len(t.Subscriptions))
 	for i, s := range t.Subscriptions {
-		switch {
-		case s.Queue != nil && !s.Queue.FIFO():
+		switch queue, dead := Describe(s.Queue), Describe(s.DeadLetter); {
+		case !queue.missing && !queue.FIFO:
 			return refuse(memsqs.ErrNotFIFO, "the Queue of subscription %q must be a FIFO queue", s.Name)
-		case s.DeadLetter != nil && !s.DeadLetter.FIFO():
+		case !dead.missing && !dead.FIFO:
 			return refuse(memsqs.ErrNotFIFO, "the DeadLetter of subscription %q must be a FIFO queue", s.Name)
 		}
 		subscriptions[i] = Subscription{

@@ -119,11 +119,11 @@ func (p *Publisher) backoff(failures int) time.Duration {
 }
 
 // check refuses fields that are out of range.
-func (p *Publisher) check(ctx context.Context) error {
+func (p *Publisher) check(ctx context.Context, queue Description) error {
 	switch {
 	case ctx == nil:
 		return refuse(memsqs.ErrInvalidParameterValue, "the context is nil")
-	case p.Queue == nil:
+	case queue.missing:
 		return refuse(memsqs.ErrMissingParameter, "the Publisher has no Queue")
 	case p.Attempts < 0:
 		return refuse(memsqs.ErrInvalidParameterValue, "Attempts is %d; it must be positive, or 0 for 5", p.Attempts)

@@ -17,10 +17,9 @@ const maxTrying = 4 * time.Minute
 // A publishing is a call of PublishAll.
 type publishing struct {
 	*Publisher
-	ctx       context.Context
-	fifo      bool
-	inProcess bool
-	limit     *memsqs.Limit // nil if there is none, or if it is not known
+	ctx   context.Context
+	queue Description
+	limit *memsqs.Limit // nil if there is none, or if it is not known
 
 	results []memsqs.SendResult
 	failed  map[int]error // by index
@@ -41,26 +40,25 @@ type outgoing struct {
 
 // publish is PublishAll that returns the errors by index.
 func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, map[int]error) {
-	s := &publishing{Publisher: p, ctx: ctx, results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
-	if err := p.check(ctx); err != nil {
+	s := &publishing{Publisher: p, ctx: ctx, queue: Describe(p.Queue), results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
+	if err := p.check(ctx, s.queue); err != nil {
 		for i := range in {
 			s.failed[i] = err
 		}
 		return s.results, s.failed
 	}
-	q, inProcess := unwrap(p.Queue).(memsqs.AnyQueue)
-	if s.fifo, s.inProcess = isFIFO(p.Queue), inProcess; inProcess && len(in) > 1 {
-		s.limit = q.Config().Limit
+	if len(in) > 1 {
+		s.limit = s.queue.Config().Limit
 	}
 	byID := make(map[string]int) // indexes of s.groups
 	for i := range in {
-		m, err := p.address(in[i], s.fifo)
+		m, err := p.address(in[i], s.queue.FIFO)
 		if err != nil {
 			s.failed[i] = err
 			continue
 		}
 		g, ok := byID[m.GroupID]
-		if !ok || !s.fifo {
+		if !ok || !s.queue.FIFO {
 			g = len(s.groups)
 			byID[m.GroupID] = g
 			s.groups = append(s.groups, nil)
@@ -111,7 +109,7 @@ func (s *publishing) next() (call []*outgoing, n int) {
 
 // tooLate reports whether another try after a pause could put m into a FIFO queue twice.
 func (s *publishing) tooLate(m *outgoing, pause time.Duration) bool {
-	return s.fifo && !m.unsure.IsZero() && pause > maxTrying-time.Since(m.unsure)
+	return s.queue.FIFO && !m.unsure.IsZero() && pause > maxTrying-time.Since(m.unsure)
 }
 
 // step makes a call, and waits until the next one. It returns an error if there is no point in
@@ -127,24 +125,22 @@ func (s *publishing) step() error {
 	began := time.Now()
 	results, err := s.send(call)
 	batch, partly := errors.AsType[*memsqs.BatchError](err)
-	switch {
+	switch verdict := s.queue.Judge(err); {
 	case err == nil || partly:
 		s.broken = 0
 	case s.ctx.Err() != nil:
 		return s.ctx.Err()
-	case isClosed(s.Queue, err):
-		return err
-	case isRefusal(err) || errors.Is(err, memsqs.ErrQueueFull):
+	case verdict == BadMessage || errors.Is(err, memsqs.ErrQueueFull):
 		s.broken = 0
 		if len(call) > 1 { // the queue may accept some of the messages
 			s.singles = len(call)
 			return nil
 		}
-	case isRetryable(err):
+	case verdict == TryAgain:
 		if s.broken++; s.broken == s.attempts() {
 			return gaveUp(s.broken, err)
 		}
-	default: // such as a lack of permission
+	default:
 		return err
 	}
 	for i, m := range call {
@@ -168,7 +164,7 @@ func (s *publishing) step() error {
 
 func (s *publishing) send(call []*outgoing) ([]memsqs.SendResult, error) {
 	ctx := s.ctx
-	if !s.inProcess {
+	if s.queue.Local == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, maxCallTime)
 		defer cancel()
@@ -187,7 +183,7 @@ func (s *publishing) send(call []*outgoing) ([]memsqs.SendResult, error) {
 // canRetry reports whether a message that has failed has an attempt left. While a queue stays full,
 // each message gets one attempt, because it may be small enough.
 func (s *publishing) canRetry(m *outgoing) bool {
-	return isRetryable(m.err) && m.failures < s.attempts() && !(s.full && errors.Is(m.err, memsqs.ErrQueueFull))
+	return s.queue.Judge(m.err) == TryAgain && m.failures < s.attempts() && !(s.full && errors.Is(m.err, memsqs.ErrQueueFull))
 }
 
 // settle decides what happens to the first n groups after a call, and waits until the next call.
@@ -214,7 +210,7 @@ func (s *publishing) settle(call []*outgoing, n int) error {
 		switch {
 		case m.err == nil:
 			others = append(others, g)
-		case !isRetryable(m.err):
+		case s.queue.Judge(m.err) != TryAgain:
 			s.fail(g, m.err, ErrHeldBack)
 		case s.canRetry(m) && !s.tooLate(m, pause):
 			again = append(again, g)

@@ -103,12 +103,13 @@ func fanOut(ctx context.Context, in []memsqs.SendInput, ids *Publisher, subscrip
 	deliveries := make([]delivery, len(subscriptions))
 	var turns []*turn
 	for i, s := range subscriptions {
-		if err := s.publisher(s.Queue).check(ctx); err != nil {
+		queue := Describe(s.Queue)
+		if err := s.publisher(s.Queue).check(ctx, queue); err != nil {
 			return fmt.Errorf("pubsub: subscription %q: %w", s.Name, err)
 		}
 		d := &deliveries[i]
 		d.Subscription, d.messages = s, standard
-		if isFIFO(s.Queue) {
+		if queue.FIFO {
 			d.messages = fifo
 			turns = append(turns, &d.turn)
 		}
@@ -148,7 +149,7 @@ func (d *delivery) deliver(ctx context.Context) error {
 	d.turn.wait(ctx) // if ctx ends first, send fails each message
 	defer d.turn.leave()
 	failed := d.send(ctx, d.Queue, d.wanted)
-	if len(failed) > 0 && d.DeadLetter != nil && ctx.Err() == nil {
+	if len(failed) > 0 && !Describe(d.DeadLetter).missing && ctx.Err() == nil {
 		d.messages = slices.Clone(d.messages)
 		for i := range d.messages {
 			d.messages[i].DeduplicationID = "" // subscriptions can share a dead-letter queue
