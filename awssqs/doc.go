@@ -12,8 +12,7 @@
 //
 //	q := awssqs.NewQueue(sqs.NewFromConfig(cfg), "https://sqs.eu-north-1.amazonaws.com/123456789012/orders")
 //
-// If you use a pubsub.Consumer, also set its fields DeadLetterQueue and MaxReceiveCount, with the values of the queue's
-// redrive policy. SQS does not tell them to receivers.
+// A pubsub.Consumer finds the dead-letter queue in the queue's redrive policy.
 //
 // Sending, receiving and deleting stay the same. Stats and Redrive have other signatures, because they call SQS.
 // examples/service shows how one program can use both kinds of queue.
@@ -51,14 +50,16 @@
 //	ChangeVisibility,        sqs:ChangeMessageVisibility
 //	ChangeVisibilityBatch
 //	Purge                    sqs:PurgeQueue
-//	Stats, Retention         sqs:GetQueueAttributes
+//	Stats, Settings,         sqs:GetQueueAttributes
+//	Retention
 //	Redrive                  sqs:StartMessageMoveTask, sqs:ListMessageMoveTasks,
 //	                         sqs:CancelMessageMoveTask, sqs:ReceiveMessage, sqs:DeleteMessage,
 //	                         sqs:GetQueueAttributes;
 //	                         on the target: sqs:SendMessage, sqs:GetQueueAttributes
 //
-// A pubsub.Consumer receives, deletes and changes visibility, and sends to its DeadLetterQueue. It
-// also asks both queues for their Retention, but goes on without an answer. Drain calls Stats.
+// A pubsub.Consumer receives, deletes and changes visibility, and sends to the dead-letter queue.
+// It asks both queues for their Settings. If it may not read the redrive policy, or not send to the
+// queue in it, SQS moves a message after its last receive, without a reason. Drain calls Stats.
 //
 // If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
 // needs kms:Decrypt and kms:GenerateDataKey.

@@ -24,7 +24,7 @@ func (q *Queue) wrap(err error) error {
 		return err
 	}
 	if matches := q.sentinels(api); matches != nil {
-		return &memsqs.Error{Code: code(append(matches, err)), Queue: q.name(), Detail: err.Error()}
+		return &memsqs.Error{Code: code(append(matches, err)), Queue: q.Name(), Detail: err.Error()}
 	}
 	return apiError{err, q.isTemporary(err, api)}
 }

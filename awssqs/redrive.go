@@ -48,7 +48,7 @@ func (q *Queue) Redrive(ctx context.Context, target *Queue, maxPerSecond int) (m
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxStopTime)
 		defer cancel()
 		if stopErr := persist(ctx, t.stop); stopErr != nil {
-			err = fmt.Errorf("%w; the redrive of queue %s may still be running: %v", err, q.name(), stopErr)
+			err = fmt.Errorf("%w; the redrive of queue %s may still be running: %v", err, q.Name(), stopErr)
 		}
 	}
 	return t.moved, err
@@ -114,7 +114,7 @@ func (t *moveTask) wait(ctx context.Context) error {
 		case "COMPLETED":
 			return nil
 		case "FAILED", "CANCELLED":
-			return fmt.Errorf("awssqs: redrive of queue %s is %s: %s", t.q.name(), t.status, t.reason)
+			return fmt.Errorf("awssqs: redrive of queue %s is %s: %s", t.q.Name(), t.status, t.reason)
 		}
 		if !sleep(ctx, redrivePoll) {
 			return ctx.Err()
