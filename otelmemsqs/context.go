@@ -30,7 +30,8 @@ const (
 
 // Inject puts the trace context and the baggage of ctx into a message, so that its receivers can
 // continue the trace. [Telemetry.Sender] does it with the ctx of each send. Call Inject yourself if
-// you create a message in one request and send it later.
+// you create a message in one request and send it later. An outbox whose queue is such a Sender
+// does that for you.
 //
 // If the message has a trace context already, Inject does nothing.
 func Inject(ctx context.Context, in *memsqs.SendInput) {

@@ -40,6 +40,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -158,7 +159,7 @@ func attributes(name string, queue any, operation string, operationType attribut
 // errorType returns the attribute error.type: the error of package memsqs that err matches,
 // the error code of AWS, or else the type of err.
 func errorType(err error) attribute.KeyValue {
-	if err == errPanic {
+	if err == errPanic || errors.As(err, new(*pubsub.PanicError)) {
 		return semconv.ErrorTypeKey.String("panic")
 	}
 	if refused, ok := errors.AsType[*memsqs.Error](err); ok {
@@ -167,7 +168,16 @@ func errorType(err error) attribute.KeyValue {
 	if api, ok := errors.AsType[apiError](err); ok && api.ErrorCode() != "" {
 		return semconv.ErrorTypeKey.String(api.ErrorCode())
 	}
-	return semconv.ErrorType(err)
+	name := semconv.ErrorType(err)
+	if outer, ok := errors.AsType[wrapper](err); ok && outer.Unwrap() != nil && strings.HasPrefix(name.Value.AsString(), "*pubsub.") {
+		return errorType(outer.Unwrap()) // inside Permanent or RetryAfter
+	}
+	return name
+}
+
+type wrapper interface {
+	error
+	Unwrap() error
 }
 
 // An apiError is an error of the AWS SDK, which this module does not import.
@@ -202,6 +212,9 @@ var buckets = metric.WithExplicitBucketBoundaries(0.005, 0.01, 0.025, 0.05, 0.07
 //
 // The metrics are messaging.client.sent.messages and messaging.client.operation.duration.
 func (t Telemetry) Sender(name string, queue pubsub.Sender) pubsub.Sender {
+	if queue == nil {
+		return nil // so that its users see that there is no queue
+	}
 	s := &sender{Sender: queue, queue: pubsub.Describe(queue), name: "send " + name, tracer: t.tracer(), attributes: attributes(name, queue, "send", semconv.MessagingOperationTypeSend)}
 	s.succeeded = metric.WithAttributeSet(attribute.NewSet(s.attributes...))
 	var errs [2]error
@@ -234,6 +247,13 @@ func (s *sender) FIFO() bool { return s.queue.FIFO }
 
 // Unwrap returns the queue, so that packages pubsub and outbox can read its configuration.
 func (s *sender) Unwrap() pubsub.Sender { return s.Sender }
+
+// Stamp is [Inject] within the queue's size limit. An outbox calls it before it stores a message.
+func (s *sender) Stamp(ctx context.Context, in memsqs.SendInput) memsqs.SendInput {
+	batch := []memsqs.SendInput{in}
+	inject(ctx, batch, s.queue.Config().MaxMessageSize)
+	return batch[0]
+}
 
 // Send implements [pubsub.Sender].
 func (s *sender) Send(ctx context.Context, in memsqs.SendInput) (result memsqs.SendResult, err error) {
