@@ -83,7 +83,7 @@ type Publisher struct {
 // tries again. A try has failed if a distant queue does not answer within a minute; in process, it
 // has no time limit. If ctx is done, Publish returns its error, and the message may have been sent.
 func (p *Publisher) Publish(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
-	results, failed := p.publish(ctx, []memsqs.SendInput{in})
+	results, failed := p.publish(ctx, []memsqs.SendInput{in}, false)
 	return results[0], failed[0]
 }
 
@@ -100,7 +100,7 @@ func (p *Publisher) Publish(ctx context.Context, in memsqs.SendInput) (memsqs.Se
 //
 // If calls keep failing, or the queue is closed, PublishAll gives up all messages that are left.
 func (p *Publisher) PublishAll(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
-	results, failed := p.publish(ctx, in)
+	results, failed := p.publish(ctx, in, false)
 	if len(failed) > 0 {
 		return results, &memsqs.BatchError{Failed: failed}
 	}

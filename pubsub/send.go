@@ -17,9 +17,10 @@ const maxTrying = 4 * time.Minute
 // A publishing is a call of PublishAll.
 type publishing struct {
 	*Publisher
-	ctx   context.Context
-	queue Description
-	limit *memsqs.Limit // nil if there is none, or if it is not known
+	ctx     context.Context
+	queue   Description
+	limit   *memsqs.Limit // nil if there is none, or if it is not known
+	skipBad bool
 
 	results []memsqs.SendResult
 	failed  map[int]error // by index
@@ -38,9 +39,10 @@ type outgoing struct {
 	accepted bool
 }
 
-// publish is PublishAll that returns the errors by index.
-func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, map[int]error) {
-	s := &publishing{Publisher: p, ctx: ctx, queue: Describe(p.Queue), results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
+// publish is PublishAll that returns the errors by index. With skipBad, a FIFO group goes on after
+// a message that the queue can never accept.
+func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput, skipBad bool) ([]memsqs.SendResult, map[int]error) {
+	s := &publishing{Publisher: p, ctx: ctx, queue: Describe(p.Queue), skipBad: skipBad, results: make([]memsqs.SendResult, len(in)), failed: make(map[int]error)}
 	if err := p.check(ctx, s.queue); err != nil {
 		for i := range in {
 			s.failed[i] = err
@@ -210,6 +212,8 @@ func (s *publishing) settle(call []*outgoing, n int) error {
 		switch {
 		case m.err == nil:
 			others = append(others, g)
+		case s.skipBad && len(g) > 1 && (s.queue.Judge(m.err) == BadMessage || s.limit != nil && !s.limit.Fits(1, m.Size())):
+			s.failed[m.index], others = m.err, append(others, g[1:])
 		case s.queue.Judge(m.err) != TryAgain:
 			s.fail(g, m.err, ErrHeldBack)
 		case s.canRetry(m) && !s.tooLate(m, pause):

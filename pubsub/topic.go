@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,9 @@ type Subscription struct {
 
 	// DeadLetter gets the messages that Queue has refused or has not accepted in time. They then
 	// count as delivered. If an answer of Queue was lost, a message can be in both queues.
+	//
+	// A FIFO group goes on after a message that Queue can never accept. After other failures, the
+	// rest of the group follows its message, to keep the order.
 	DeadLetter Sender
 }
 
@@ -108,7 +112,7 @@ func fanOut(ctx context.Context, in []memsqs.SendInput, ids *Publisher, subscrip
 			return fmt.Errorf("pubsub: subscription %q: %w", s.Name, err)
 		}
 		d := &deliveries[i]
-		d.Subscription, d.messages = s, standard
+		d.Subscription, d.dead, d.messages = s, Describe(s.DeadLetter), standard
 		if queue.FIFO {
 			d.messages = fifo
 			turns = append(turns, &d.turn)
@@ -140,6 +144,7 @@ func (s *Subscription) publisher(q Sender) *Publisher {
 // A delivery is what one subscription gets of a call.
 type delivery struct {
 	Subscription
+	dead     Description        // of DeadLetter
 	messages []memsqs.SendInput // all of the call
 	wanted   []int              // indexes in messages
 	turn     turn
@@ -149,14 +154,17 @@ func (d *delivery) deliver(ctx context.Context) error {
 	d.turn.wait(ctx) // if ctx ends first, send fails each message
 	defer d.turn.leave()
 	failed := d.send(ctx, d.Queue, d.wanted)
-	if len(failed) > 0 && !Describe(d.DeadLetter).missing && ctx.Err() == nil {
+	if len(failed) > 0 && !d.dead.missing && ctx.Err() == nil {
 		d.messages = slices.Clone(d.messages)
 		for i := range d.messages {
 			d.messages[i].DeduplicationID = "" // subscriptions can share a dead-letter queue
 		}
 		lost := d.send(ctx, d.DeadLetter, slices.Sorted(maps.Keys(failed)))
-		for i, err := range lost {
-			lost[i] = fmt.Errorf("%w; dead-letter queue: %w", failed[i], err)
+		unflushed := d.dead.Flush(ctx)
+		for i, reason := range failed {
+			if err := cmp.Or(lost[i], unflushed); err != nil {
+				lost[i] = fmt.Errorf("%w; dead-letter queue: %w", reason, err)
+			}
 		}
 		failed = lost
 	}
@@ -172,7 +180,7 @@ func (d *delivery) send(ctx context.Context, q Sender, indexes []int) map[int]er
 	for n, i := range indexes {
 		in[n] = d.messages[i]
 	}
-	_, errs := d.publisher(q).publish(ctx, in)
+	_, errs := d.publisher(q).publish(ctx, in, !d.dead.missing)
 	failed := make(map[int]error, len(errs))
 	for n, err := range errs {
 		failed[indexes[n]] = err
