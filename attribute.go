@@ -1,13 +1,9 @@
 package memsqs
 
 import (
-	"fmt"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
-	"github.com/memsqs/memsqs/internal/text"
+	"github.com/memsqs/memsqs/internal/rule"
 )
 
 // An Attribute is a typed value that is sent with a message.
@@ -74,70 +70,17 @@ func (as attributes) size() int {
 
 // newAttributes returns a copy of the attributes of a sender, or refuses them. The copy of nil is nil.
 func (q *core) newAttributes(byName map[string]Attribute) (attributes, error) {
-	switch {
-	case byName == nil:
-		return nil, nil
-	case len(byName) > 10:
-		return nil, q.errorf(ErrInvalidParameterValue, "the message has %d attributes; it can have at most 10", len(byName))
+	if b := rule.Attributes(len(byName)); b != nil || byName == nil {
+		return nil, q.refuse(b)
 	}
 	as := make(attributes, 0, len(byName))
-	var firstName, firstProblem string // by name, so that the error is always the same
+	var first *rule.Broken // by name, so that the error is always the same
+	var firstName string
 	for name, a := range byName {
-		problem := problemWithName(name)
-		if problem == "" {
-			problem = a.problem()
-		}
-		if problem != "" && (firstProblem == "" || name < firstName) {
-			firstName, firstProblem = name, problem
+		if b := rule.Attribute(a).Check(name); b != nil && (first == nil || name < firstName) {
+			first, firstName = b, name
 		}
 		as = append(as, packAttribute(name, a))
 	}
-	if firstProblem != "" {
-		return nil, q.errorf(ErrInvalidParameterValue, "attribute %s: %s", clip(firstName), firstProblem)
-	}
-	return as, nil
-}
-
-// problemWithName says what is wrong with the name of an attribute, if anything.
-func problemWithName(name string) string {
-	prefix, _, dotted := strings.Cut(name, ".")
-	switch {
-	case name == "":
-		return "the name is empty"
-	case len(name) > 256 && utf8.RuneCountInString(name) > 256:
-		return fmt.Sprintf("the name has %d characters; it can have at most 256", utf8.RuneCountInString(name))
-	case !dotted: // the other cases are about dots
-	case strings.ToLower(prefix) == "aws", strings.ToLower(prefix) == "amazon":
-		return `names that start with "AWS." or "Amazon." are reserved`
-	case strings.HasPrefix(name, "."), strings.HasSuffix(name, "."), strings.Contains(name, ".."):
-		return "the name cannot start or end with a dot, or contain two in a row"
-	}
-	for _, r := range name {
-		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-.", r) {
-			return fmt.Sprintf("the name contains %q; it can contain letters, digits, '_', '-' and '.'", r)
-		}
-	}
-	return ""
-}
-
-// problem says what is wrong with a, if anything.
-func (a *Attribute) problem() string {
-	base, label, labelled := strings.Cut(a.DataType, ".")
-	switch {
-	case base != "String" && base != "Number" && base != "Binary",
-		labelled && (label == "" || text.IndexDisallowed(label) >= 0):
-		return fmt.Sprintf(`DataType is %s; it must be "String", "Number" or "Binary", and can have a label after a dot`, clip(a.DataType))
-	case len(a.DataType) > 256 && utf8.RuneCountInString(a.DataType) > 256:
-		return fmt.Sprintf("DataType has %d characters; it can have at most 256", utf8.RuneCountInString(a.DataType))
-	case base == "Binary" && (len(a.BinaryValue) == 0 || a.StringValue != ""):
-		return "a Binary must have a BinaryValue and no StringValue"
-	case base != "Binary" && (len(a.BinaryValue) != 0 || a.StringValue == ""):
-		return fmt.Sprintf("a %s must have a StringValue and no BinaryValue", base)
-	case base == "Number" && !text.IsNumber(a.StringValue):
-		return fmt.Sprintf("StringValue is %s; a Number is decimal, with at most 38 digits, and an absolute value of 0 or 1e-128 to 1e126", clip(a.StringValue))
-	}
-	if bad := describeDisallowed(a.StringValue); bad != "" {
-		return "StringValue contains " + bad
-	}
-	return ""
+	return as, q.refuse(first)
 }

@@ -109,6 +109,9 @@ func TestSendBatchEntryFailsAlone(t *testing.T) {
 		}
 		if q.FIFO() {
 			codes[4] = memsqs.ErrInvalidParameterValue
+			_, err := q.SendBatch(t.Context(), in) // rule 11.9
+			requireRefused(t, err, memsqs.ErrInvalidParameterValue, "message 7: Delay is 15m1s")
+			in[7] = in[6]
 		}
 		results, err := q.SendBatch(t.Context(), in)
 		requireFailed(t, err, codes)

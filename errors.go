@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/memsqs/memsqs/internal/rule"
 )
 
 // The errors of a queue. Use [errors.Is] to test for them: a queue returns an [*Error] or a
@@ -90,13 +92,19 @@ func (q *core) errorf(code error, format string, args ...any) error {
 	return &Error{Code: code, Queue: q.config().Name, Detail: fmt.Sprintf(format, args...)}
 }
 
-// clip quotes s for an error, and shortens it if it is long.
-func clip(s string) string {
-	if len(s) <= 64 {
-		return fmt.Sprintf("%q", s)
+// refuse returns the *Error for a broken rule, or nil.
+func (q *core) refuse(b *rule.Broken) error {
+	if b == nil {
+		return nil
 	}
-	return fmt.Sprintf("%q... of %d bytes", s[:64], len(s))
+	return q.errorf([...]error{
+		rule.Invalid: ErrInvalidParameterValue, rule.Missing: ErrMissingParameter,
+		rule.NotFIFO: ErrNotFIFO, rule.Contents: ErrInvalidMessageContents,
+		rule.BatchEmpty: ErrBatchEmpty, rule.BatchTooMany: ErrBatchTooMany, rule.BatchTooLong: ErrBatchTooLong,
+	}[b.Code], "%s", b.Detail)
 }
+
+func clip(s string) string { return rule.Clip(s) }
 
 // checkDuration refuses d if it is not 0 to most.
 func (q *core) checkDuration(name string, d, most time.Duration) error {

@@ -1,6 +1,9 @@
 package memsqs
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Fair queues (section 17). In a standard queue, a message group is a tenant. A tenant with many messages in
 // flight is noisy: its messages are received after those of other tenants, so its backlog does not delay
@@ -20,10 +23,10 @@ type tenant struct {
 	noisy bool
 }
 
-// A tenant becomes noisy when it has at least noisyMessages and more than a tenth of all messages in flight
+// A tenant becomes noisy when it has at least NoisyThreshold and more than a tenth of all messages in flight
 // after a receive, and more that are visible. It is quiet again when it has no visible messages, or no
 // message in flight for noisyTime.
-var noisyMessages = 30 // a variable for tests
+var noisyMessages = 30 // the default; a variable for tests
 
 const noisyTime = 5 * time.Minute
 
@@ -96,10 +99,11 @@ func (o *order) countInFlight(m *message, n int, now int64) {
 }
 
 // markNoisy makes the tenants of received messages noisy if they have too many in flight.
-func (o *order) markNoisy(batch []*message, allInFlight int) {
+func (o *order) markNoisy(batch []*message, allInFlight, threshold int) {
+	threshold = cmp.Or(threshold, noisyMessages)
 	for _, m := range batch {
 		t := m.tenant()
-		if t != nil && !t.noisy && t.inFlight >= noisyMessages && 10*t.inFlight > allInFlight && t.visible.len() > 0 {
+		if t != nil && !t.noisy && t.inFlight >= threshold && 10*t.inFlight > allInFlight && t.visible.len() > 0 {
 			o.setNoisy(t, true)
 		}
 	}

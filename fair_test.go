@@ -60,3 +60,20 @@ func TestFairQueue(t *testing.T) {
 		}
 	})
 }
+
+// Ten handlers never have 30 messages in flight.
+func TestNoisyThreshold(t *testing.T) {
+	for threshold, want := range map[int]string{0: "noisy", 11: "noisy", 10: "quiet", 1: "quiet"} {
+		q := newQueue(t, memsqs.Config{NoisyThreshold: threshold})
+		for range 100 {
+			sendInput(t, q, memsqs.SendInput{Body: "noisy", GroupID: "noisy"})
+		}
+		sendInput(t, q, memsqs.SendInput{Body: "quiet", GroupID: "quiet"})
+		deleteAll(t, q, receive(t, q, memsqs.ReceiveInput{MaxMessages: 10})...)
+		require.Equal(t, []string{want}, bodies(receive(t, q, memsqs.ReceiveInput{})), threshold)
+	}
+	_, err := memsqs.NewQueue(memsqs.Config{NoisyThreshold: -1})
+	requireRefused(t, err, memsqs.ErrInvalidConfig, "NoisyThreshold is -1")
+	_, err = memsqs.NewFIFOQueue(memsqs.Config{NoisyThreshold: 5})
+	requireRefused(t, err, memsqs.ErrInvalidConfig, "only for standard queues")
+}

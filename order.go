@@ -1,5 +1,7 @@
 package memsqs
 
+import "time"
+
 // An order has the visible messages of a queue, and says which one comes next. It knows nothing else
 // of its queue, whose mutex guards it.
 //
@@ -16,6 +18,8 @@ type order struct {
 	candidates  timeline[*message] // by when they became visible
 	interrupted timeline[*message] // the candidates that were interrupted; likewise
 	trial       *message           // the interrupted message that a receiver has, or nil
+	trialLength time.Duration      // the visibility timeout of its receive
+	trialEnd    int64              // when the next one stops waiting for it
 	trialsEnd   int64              // when interrupted messages stop waiting for each other
 
 	noisy      timeline[*tenant] // by their number of messages in flight
@@ -98,16 +102,28 @@ func (o *order) hasBefore(at moment) bool {
 }
 
 // inTrial reports whether interrupted messages must wait.
-func (o *order) inTrial(now int64) bool { return o.trial != nil && now < o.trialsEnd }
+func (o *order) inTrial(now int64) bool { return o.trial != nil && now < o.trialEnd }
 
 // holdsBack reports whether m must wait for the trial of another interrupted message.
 func (o *order) holdsBack(m *message, now int64) bool { return m.interrupted && o.inTrial(now) }
 
-// startAttempt removes a message that goes to a receiver.
-func (o *order) startAttempt(m *message) {
+// maxTrial is how long an interrupted message can hold back the others, even with heartbeats.
+const maxTrial = 30 * time.Minute
+
+// startAttempt removes a message that goes to a receiver with the given visibility timeout.
+func (o *order) startAttempt(m *message, now int64, timeout time.Duration) {
 	o.remove(m)
 	if m.interrupted {
-		m.interrupted, o.trial = false, m
+		m.interrupted, o.trial, o.trialLength = false, m, min(timeout, maxTrial)
+		o.trialEnd = min(now+int64(o.trialLength), o.trialsEnd)
+	}
+}
+
+// extendAttempt notes a new visibility timeout of m. That can be a heartbeat or a postponement, so
+// a trial does not last for the new timeout: only a receiver that still works calls again.
+func (o *order) extendAttempt(m *message, now int64) {
+	if o.trial == m && o.inTrial(now) {
+		o.trialEnd = min(now+int64(o.trialLength), m.receivedAt+int64(maxTrial), o.trialsEnd)
 	}
 }
 

@@ -68,6 +68,28 @@ func TestInterruptedMessagesDoNotExpireUntried(t *testing.T) {
 	})
 }
 
+func TestTurnOfAnInterruptedMessageIsBounded(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		s := new(memoryStore)
+		q := newQ(crash(s))
+		send(t, q, "postponed", "hangs", "patient", "last")
+		receiveAll(t, q, "postponed", "hangs", "patient", "last")
+
+		q = newQ(crash(s))
+		changeVisibility(t, q, receiveAll(t, q, "postponed")[0], 6*time.Hour)
+		time.Sleep(29 * time.Second)
+		hangs := requireAnswer(t, startReceive(t.Context(), q, longPoll), time.Second, "hangs")[0]
+		for range 30 * 3 {
+			receiveNone(t, q)
+			time.Sleep(20 * time.Second)
+			changeVisibility(t, q, hangs, time.Hour)
+		}
+		require.Len(t, receive(t, q, memsqs.ReceiveInput{VisibilityTimeout: new(12 * time.Hour)}), 1)
+		time.Sleep(30*time.Minute - time.Second)
+		requireAnswer(t, startReceive(t.Context(), q, longPoll), time.Second, "last")
+	})
+}
+
 // With random calls and crashes, receivers never have two interrupted messages, FIFO groups keep
 // their order, and no message is left behind.
 func TestInterruptedMessagesInGroups(t *testing.T) {

@@ -101,6 +101,7 @@ func (q *core) changeVisibility(c VisibilityChange) error {
 		m.fail(c.Failure)
 		q.visible.endAttempt(m)
 	}
+	q.visible.extendAttempt(m, q.now)
 	q.schedule(m, c.Timeout, state)
 	q.report(EventVisibilityChanged, m)
 	return nil

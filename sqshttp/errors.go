@@ -7,6 +7,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/query"
+	"github.com/memsqs/memsqs/internal/rule"
 )
 
 // An errorCode is one of the errors of SQS (rule 27.1).
@@ -88,7 +89,7 @@ func (c *call) refusal(err error) *apiError {
 		case c.service == "sns":
 			return snsInvalidParameter.errorf("%v", e)
 		case isBatch:
-			return batchTooLarge(e.Elements)
+			return ruleError(rule.Entries(c.operation, e.Elements), "")
 		}
 		return invalidParameterValue.errorf("%v", e)
 	}
@@ -99,8 +100,13 @@ func (c *call) refusal(err error) *apiError {
 	return refused
 }
 
-func batchTooLarge(entries int) *apiError {
-	return tooManyEntries.errorf("Maximum number of entries per request are 10. You have sent %d.", entries)
+// ruleError returns SQS's error for a broken rule. In a batch, prefix names the entry.
+func ruleError(b *rule.Broken, prefix string) *apiError {
+	return &apiError{[...]*errorCode{
+		rule.Invalid: invalidParameterValue, rule.Missing: missingParameter,
+		rule.NotFIFO: invalidParameterValue, rule.Contents: invalidMessageContents,
+		rule.BatchEmpty: emptyBatchRequest, rule.BatchTooMany: tooManyEntries, rule.BatchTooLong: batchRequestTooLong,
+	}[b.Code], b.Text(prefix)}
 }
 
 func missing(parameter string) *apiError {

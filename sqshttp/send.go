@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/rule"
 	"github.com/memsqs/memsqs/internal/text"
 )
 
@@ -55,10 +55,8 @@ func (c *call) sendMessage(in *sendMessageInput) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFIFOIDs(q, &in.message); err != nil {
-		return nil, err
-	}
-	msg, err := c.sendInput(q, &in.message, "")
+	msg, checked := c.sendInput(&in.message)
+	err = c.checkMessage(rulesOf(q), &in.message, &checked, "")
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +88,7 @@ type sentEntry struct {
 }
 
 // sendMessageBatch sends up to 10 messages. If a message breaks a rule, only that message fails,
-// except for the rules of checkBatch, checkFIFOIDs and, in a FIFO queue, checkDelay.
+// except for the rules of a whole batch.
 func (c *call) sendMessageBatch(in *sendBatchInput) (any, error) {
 	q, err := c.findForMessages(in.QueueUrl)
 	if err != nil {
@@ -107,24 +105,17 @@ func (c *call) sendMessageBatch(in *sendBatchInput) (any, error) {
 	errs := make([]error, len(in.Entries))
 	var messages []memsqs.SendInput
 	var indexes []int // of the messages in in.Entries
-	size := 0
+	rules, checked := rulesOf(q), make([]rule.Message, len(in.Entries))
 	for i := range in.Entries {
 		m := &in.Entries[i].message
-		if err := checkFIFOIDs(q, m); err != nil { // rules 11.8, 13.1
-			return nil, invalidParameterValue.errorf("%s", err.message)
-		}
-		if err := checkDelay(q, m); err != nil && q.FIFO() { // rule 11.9
-			return nil, err
-		}
 		var msg memsqs.SendInput
-		msg, errs[i] = c.sendInput(q, m, c.entryPrefix(i))
-		size += msg.Size()
-		if errs[i] == nil {
+		msg, checked[i] = c.sendInput(m)
+		if errs[i] = c.checkMessage(rules, m, &checked[i], c.entryPrefix(i)); errs[i] == nil {
 			messages, indexes = append(messages, msg), append(indexes, i)
 		}
 	}
-	if size > 1<<20 {
-		return nil, batchRequestTooLong.errorf("Batch requests cannot be longer than 1048576 bytes. You have sent %d bytes.", size)
+	if b := rules.Batch(len(checked), func(i int) rule.Message { return checked[i] }); b != nil {
+		return nil, ruleError(b, "")
 	}
 	results := make([]memsqs.SendResult, len(in.Entries))
 	if len(messages) > 0 {
@@ -152,73 +143,30 @@ func (c *call) sendMessageBatch(in *sendBatchInput) (any, error) {
 	return out, nil
 }
 
-// checkFIFOIDs refuses a message that lacks an id in a FIFO queue (rules 11.8, 12.1, 13.1).
-func checkFIFOIDs(q memsqs.AnyQueue, m *message) *apiError {
-	switch {
-	case !q.FIFO():
-	case m.MessageGroupId == nil:
-		return missing("MessageGroupId")
-	case m.MessageDeduplicationId == nil && !q.Config().ContentBasedDeduplication:
-		return invalidParameterValue.errorf("The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly")
-	}
-	return nil
+func rulesOf(q memsqs.AnyQueue) rule.Queue {
+	cfg := q.Config()
+	return rule.Queue{FIFO: q.FIFO(), ContentBasedDeduplication: cfg.ContentBasedDeduplication, MaxMessageSize: cfg.MaxMessageSize}
 }
 
-const notForThisType = "The request include parameter that is not valid for this queue type."
-
-// checkDelay refuses a delay that a message cannot have.
-func checkDelay(q memsqs.AnyQueue, m *message) error {
-	switch delay := m.DelaySeconds; {
-	case delay == nil:
-	case *delay < 0 || *delay > 900: // rule 5.2
-		return invalidValue("DelaySeconds", *delay, "DelaySeconds must be >= 0 and <= 900.")
-	case *delay > 0 && q.FIFO(): // rule 5.3
-		return invalidValue("DelaySeconds", *delay, notForThisType)
+// sendInput returns a message as the queue takes it, and as the rules check it.
+func (c *call) sendInput(m *message) (memsqs.SendInput, rule.Message) {
+	msg := memsqs.SendInput{
+		Body: m.MessageBody, TraceHeader: cmp.Or(m.MessageSystemAttributes[traceHeader].StringValue, c.traceHeader()),
+		GroupID: *cmp.Or(m.MessageGroupId, new("")), DeduplicationID: *cmp.Or(m.MessageDeduplicationId, new("")),
 	}
-	return nil
-}
-
-// sendInput returns a message as the queue takes it, or refuses it. It checks the rules that the
-// queue does not know, and those for which SQS has an error text of its own. In a batch, prefix
-// names the entry.
-func (c *call) sendInput(q memsqs.AnyQueue, m *message, prefix string) (msg memsqs.SendInput, err error) {
-	msg.Body = m.MessageBody
 	for name, a := range m.MessageAttributes {
 		if msg.Attributes == nil {
 			msg.Attributes = make(map[string]memsqs.Attribute)
 		}
 		msg.Attributes[name] = memsqs.Attribute{DataType: a.DataType, StringValue: a.StringValue, BinaryValue: a.BinaryValue}
 	}
-
-	switch err := checkDelay(q, m); {
-	case m.MessageBody == "": // rule 1.1
-		return msg, missing(prefix + "MessageBody")
-	case err != nil:
-		return msg, err
-	case m.MessageDeduplicationId != nil && !q.FIFO(): // rule 1.4
-		return msg, invalidValue("MessageDeduplicationId", *m.MessageDeduplicationId, notForThisType)
-	case m.DelaySeconds != nil:
-		msg.Delay = new(time.Duration(*m.DelaySeconds) * time.Second)
+	if m.DelaySeconds != nil {
+		msg.Delay = new(max(-1<<32, min(time.Duration(*m.DelaySeconds), 1<<32)) * time.Second) // without overflow
 	}
-	if msg.GroupID, err = checkID("MessageGroupId", m.MessageGroupId); err != nil { // rules 1.5, 12.2
-		return msg, err
+	return msg, rule.Message{
+		Body: msg.Body, TraceHeader: msg.TraceHeader, Delay: msg.Delay, Size: msg.Size(),
+		GroupID: m.MessageGroupId, DeduplicationID: m.MessageDeduplicationId,
 	}
-	if msg.DeduplicationID, err = checkID("MessageDeduplicationId", m.MessageDeduplicationId); err != nil {
-		return msg, err
-	}
-
-	if limit := q.Config().MaxMessageSize; msg.Size() > limit { // rules 2.1, 11.2
-		verb := "are invalid"
-		if prefix != "" {
-			verb = "cannot be validated"
-		}
-		return msg, invalidParameterValue.errorf("One or more parameters %s. Reason: Message must be shorter than %d bytes.", verb, limit)
-	}
-	if err := c.checkMessageAttributes(m); err != nil {
-		return msg, err
-	}
-	msg.TraceHeader = cmp.Or(m.MessageSystemAttributes[traceHeader].StringValue, c.traceHeader())
-	return msg, nil
 }
 
 // traceHeader returns the trace id of the request, if a message can contain it (rule 4.5).
@@ -229,36 +177,18 @@ func (c *call) traceHeader() string {
 	return ""
 }
 
-// checkID returns an id, or refuses one that is given and not valid. An empty one is not.
-func checkID(parameter string, id *string) (string, error) {
-	if id == nil {
-		return "", nil
-	}
-	if !text.IsID(*id) {
-		return "", invalidValue(parameter, *id, parameter+" can only include alphanumeric and punctuation characters. 1 to 128 in length.")
-	}
-	return *id, nil
-}
-
-// checkMessageAttributes refuses attributes for which SQS has an error text of its own.
-func (c *call) checkMessageAttributes(m *message) error {
-	if n := len(m.MessageAttributes); n > 10 {
-		return invalidParameterValue.errorf("Number of message attributes [%d] exceeds the allowed maximum [10].", n)
+// checkMessage refuses a message in the words of SQS. In a batch, prefix names the entry.
+func (c *call) checkMessage(rules rule.Queue, m *message, checked *rule.Message, prefix string) error {
+	if b := cmp.Or(rules.Message(checked), rule.Attributes(len(m.MessageAttributes))); b != nil {
+		return ruleError(b, prefix)
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.MessageAttributes)) {
 		a := m.MessageAttributes[name]
-		base, _, _ := strings.Cut(a.DataType, ".")
-		switch {
-		case name == "":
-			return invalidParameterValue.errorf("The request must contain non-empty message attribute name.")
-		case len(a.StringListValues)+len(a.BinaryListValues) > 0: // rule 3.7
+		if len(a.StringListValues)+len(a.BinaryListValues) > 0 { // rule 3.7
 			return unsupportedOperation.errorf("Message attribute list values in %s operation are not supported.", c.operation)
-		case base != "String" && base != "Number" && base != "Binary":
-			return invalidParameterValue.errorf("The type of message (user) attribute '%s' is invalid. You must use only the following supported type prefixes: Binary, Number, String.", name)
-		case a.StringValue == "" && len(a.BinaryValue) == 0: // rule 3.6
-			return invalidParameterValue.errorf("Message (user) attribute '%s' must contain a non-empty value of type '%s'.", name, a.DataType)
-		case base == "Number" && !text.IsNumber(a.StringValue):
-			return invalidParameterValue.errorf("Can't cast the value of message (user) attribute '%s' to a number.", name)
+		}
+		if b := (rule.Attribute{DataType: a.DataType, StringValue: a.StringValue, BinaryValue: a.BinaryValue}).Check(name); b != nil {
+			return ruleError(b, prefix)
 		}
 	}
 	for name, a := range m.MessageSystemAttributes {
@@ -317,11 +247,8 @@ func (c *call) entryPrefix(i int) string { return fmt.Sprintf("%sRequestEntry.%d
 
 // checkBatch refuses a whole batch for its number of entries or their ids (rule 11.1).
 func (c *call) checkBatch(ids []string) error {
-	switch n := len(ids); {
-	case n == 0:
-		return emptyBatchRequest.errorf("There should be at least one %sRequestEntry in the request.", c.operation)
-	case n > 10:
-		return batchTooLarge(n)
+	if b := rule.Entries(c.operation, len(ids)); b != nil {
+		return ruleError(b, "")
 	}
 	for i, id := range ids {
 		if !isWord(id) || len(id) > 80 {

@@ -1,0 +1,79 @@
+package rule
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// An Attribute has the fields of a memsqs.Attribute.
+type Attribute struct {
+	DataType, StringValue string
+	BinaryValue           []byte
+}
+
+// Attributes checks the number of attributes of a message (rule 3.1).
+func Attributes(n int) *Broken {
+	if n <= MaxAttributes {
+		return nil
+	}
+	return &Broken{Invalid, fmt.Sprintf("the message has %d attributes; it can have at most 10", n),
+		fmt.Sprintf("Number of message attributes [%d] exceeds the allowed maximum [10].", n)}
+}
+
+// Check checks an attribute with its name (rules 3.2 to 3.6).
+func (a Attribute) Check(name string) *Broken {
+	problem, sqs := problemWithName(name), ""
+	switch base, label, labelled := strings.Cut(a.DataType, "."); {
+	case name == "":
+		sqs = "The request must contain non-empty message attribute name."
+	case problem != "":
+	case base != "String" && base != "Number" && base != "Binary",
+		labelled && (label == "" || text.IndexDisallowed(label) >= 0):
+		problem = fmt.Sprintf(`DataType is %s; it must be "String", "Number" or "Binary", and can have a label after a dot`, Clip(a.DataType))
+		sqs = fmt.Sprintf("The type of message (user) attribute '%s' is invalid. You must use only the following supported type prefixes: Binary, Number, String.", name)
+	case len(a.DataType) > 256 && utf8.RuneCountInString(a.DataType) > 256:
+		problem = fmt.Sprintf("DataType has %d characters; it can have at most 256", utf8.RuneCountInString(a.DataType))
+	case (base == "Binary") != (len(a.BinaryValue) > 0), (base == "Binary") != (a.StringValue == ""):
+		problem = fmt.Sprintf("a %s must have a StringValue and no BinaryValue", base)
+		if base == "Binary" {
+			problem = "a Binary must have a BinaryValue and no StringValue"
+		}
+		if a.StringValue == "" && len(a.BinaryValue) == 0 {
+			sqs = fmt.Sprintf("Message (user) attribute '%s' must contain a non-empty value of type '%s'.", name, a.DataType)
+		}
+	case base == "Number" && !text.IsNumber(a.StringValue):
+		problem = fmt.Sprintf("StringValue is %s; a Number is decimal, with at most 38 digits, and an absolute value of 0 or 1e-128 to 1e126", Clip(a.StringValue))
+		sqs = fmt.Sprintf("Can't cast the value of message (user) attribute '%s' to a number.", name)
+	case text.IndexDisallowed(a.StringValue) >= 0:
+		problem = "StringValue contains " + describeDisallowed(a.StringValue)
+	default:
+		return nil
+	}
+	return &Broken{Invalid, "attribute " + Clip(name) + ": " + problem, sqs}
+}
+
+// problemWithName says what is wrong with the name of an attribute, if anything.
+func problemWithName(name string) string {
+	prefix, _, dotted := strings.Cut(name, ".")
+	switch {
+	case name == "":
+		return "the name is empty"
+	case len(name) > 256 && utf8.RuneCountInString(name) > 256:
+		return fmt.Sprintf("the name has %d characters; it can have at most 256", utf8.RuneCountInString(name))
+	case !dotted: // the other cases are about dots
+	case strings.ToLower(prefix) == "aws", strings.ToLower(prefix) == "amazon":
+		return `names that start with "AWS." or "Amazon." are reserved`
+	case strings.HasPrefix(name, "."), strings.HasSuffix(name, "."), strings.Contains(name, ".."):
+		return "the name cannot start or end with a dot, or contain two in a row"
+	}
+	for _, r := range name {
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-.", r) {
+			return fmt.Sprintf("the name contains %q; it can contain letters, digits, '_', '-' and '.'", r)
+		}
+	}
+	return ""
+}

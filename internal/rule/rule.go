@@ -1,0 +1,204 @@
+// Package rule has the rules of Amazon SQS for messages and batches. Queues in process and the
+// endpoint both ask here, so they accept the same calls.
+package rule
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/memsqs/memsqs/internal/text"
+)
+
+// The limits of Amazon SQS.
+const (
+	MaxAttributes   = 10
+	MaxBatchEntries = 10
+	MaxBatchSize    = 1 << 20 // bytes of all messages together
+	MaxDelay        = 15 * time.Minute
+)
+
+// A Broken is a rule that a call breaks. Each check returns nil if there is none.
+type Broken struct {
+	Code   Code
+	Detail string // for Go programs
+	SQS    string // the text of Amazon SQS, if it is known; for Missing, the name of the parameter
+}
+
+// A Code stands for an error of package memsqs, and for one of Amazon SQS.
+type Code int
+
+const (
+	Invalid Code = iota
+	Missing
+	NotFIFO
+	Contents
+	BatchEmpty
+	BatchTooMany
+	BatchTooLong
+)
+
+// A Queue has the settings on which the rules depend.
+type Queue struct {
+	FIFO, ContentBasedDeduplication bool
+	MaxMessageSize                  int
+}
+
+// A Message is a message to send, without its attributes.
+type Message struct {
+	Body, TraceHeader        string
+	GroupID, DeduplicationID *string // on the wire, an empty id is not a missing one
+	Delay                    *time.Duration
+	Size                     int // with the attributes
+}
+
+// Given returns id, or nil if it is empty.
+func Given(id *string) *string {
+	if *id == "" {
+		return nil
+	}
+	return id
+}
+
+// Entries checks the number of entries of any batch (rule 11.1).
+func Entries(operation string, n int) *Broken {
+	switch {
+	case n == 0:
+		return &Broken{BatchEmpty, "it must have 1 to 10 entries", "There should be at least one " + operation + "RequestEntry in the request."}
+	case n > MaxBatchEntries:
+		return &Broken{BatchTooMany, fmt.Sprintf("the batch has %d; it must have 1 to 10", n),
+			fmt.Sprintf("Maximum number of entries per request are 10. You have sent %d.", n)}
+	}
+	return nil
+}
+
+// Batch checks the other rules that fail a whole batch of n messages (rules 11.3, 11.8, 11.9).
+func (q Queue) Batch(n int, message func(i int) Message) *Broken {
+	size := 0
+	for i := range n {
+		m := message(i)
+		size += m.Size
+		if b := q.ids(&m); b != nil {
+			return &Broken{Invalid, fmt.Sprintf("message %d %s", i, b.Detail), b.Text("")}
+		}
+		if b := q.delay(m.Delay); b != nil && q.FIFO {
+			return &Broken{Invalid, fmt.Sprintf("message %d: %s", i, b.Detail), b.SQS}
+		}
+	}
+	if size > MaxBatchSize {
+		return &Broken{BatchTooLong, fmt.Sprintf("the messages have %d bytes with their attributes; they can have at most %d", size, MaxBatchSize),
+			fmt.Sprintf("Batch requests cannot be longer than %d bytes. You have sent %d bytes.", MaxBatchSize, size)}
+	}
+	return nil
+}
+
+// Message checks one message.
+func (q Queue) Message(m *Message) *Broken {
+	if b := q.ids(m); b != nil {
+		return &Broken{b.Code, "the message " + b.Detail, b.SQS}
+	}
+	if id := m.DeduplicationID; id != nil && !q.FIFO { // rule 1.4
+		return &Broken{NotFIFO, "DeduplicationID is " + Clip(*id) + "; only a FIFO queue accepts one", badValue("MessageDeduplicationId", *id, notForThisType)}
+	}
+	switch b := cmp.Or(ID("GroupID", "MessageGroupId", m.GroupID), ID("DeduplicationID", "MessageDeduplicationId", m.DeduplicationID), q.delay(m.Delay)); {
+	case b != nil:
+		return b
+	case m.Body == "": // rule 1.1
+		return &Broken{Missing, "Body is empty", "MessageBody"}
+	case m.Size > q.MaxMessageSize: // rule 2.1
+		return &Broken{Invalid, fmt.Sprintf("the message has %d bytes with its attributes; it can have at most %d", m.Size, q.MaxMessageSize),
+			fmt.Sprintf("One or more parameters are invalid. Reason: Message must be shorter than %d bytes.", q.MaxMessageSize)}
+	}
+	if bad := describeDisallowed(m.Body); bad != "" {
+		detail := "Body contains " + bad + "; to send binary data, encode it in base64 or put it into a Binary attribute"
+		return &Broken{Contents, detail, detail}
+	}
+	if bad := describeDisallowed(m.TraceHeader); bad != "" {
+		return &Broken{Detail: "TraceHeader contains " + bad}
+	}
+	return nil
+}
+
+// ids checks that a FIFO message has its ids (rules 12.1, 13.1). The Detail lacks its subject.
+func (q Queue) ids(m *Message) *Broken {
+	switch {
+	case !q.FIFO:
+	case m.GroupID == nil:
+		return &Broken{Missing, "has no GroupID", "MessageGroupId"}
+	case m.DeduplicationID == nil && !q.ContentBasedDeduplication:
+		return &Broken{Invalid, "has no DeduplicationID, and the queue has no ContentBasedDeduplication",
+			"The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly"}
+	}
+	return nil
+}
+
+// UseOutbox is the cure for a delay that is too long.
+const UseOutbox = "to send a message at any later time, use package github.com/memsqs/memsqs/outbox"
+
+const notForThisType = "The request include parameter that is not valid for this queue type."
+
+// delay checks the delay of a message (rules 5.2, 5.3).
+func (q Queue) delay(d *time.Duration) *Broken {
+	inRange := d == nil || 0 <= *d && *d <= MaxDelay
+	if d == nil || *d == 0 || inRange && !q.FIFO {
+		return nil
+	}
+	problem, reason := "it must be 0 to "+MaxDelay.String(), "DelaySeconds must be >= 0 and <= 900."
+	if q.FIFO {
+		problem = "a FIFO queue has one Delay for all messages"
+	}
+	if inRange {
+		reason = notForThisType
+	}
+	return &Broken{Invalid, fmt.Sprintf("Delay is %v; %s; %s", *d, problem, UseOutbox), badValue("DelaySeconds", fmt.Sprint(int64(*d/time.Second)), reason)}
+}
+
+// ID checks an id, which can be nil (rule 12.2). It has one name in Go and one in SQS.
+func ID(field, parameter string, id *string) *Broken {
+	if id == nil || text.IsID(*id) {
+		return nil
+	}
+	return &Broken{Invalid, field + " is " + Clip(*id) + "; it must have 1 to 128 letters, digits and punctuation characters of ASCII",
+		badValue(parameter, *id, parameter+" can only include alphanumeric and punctuation characters. 1 to 128 in length.")}
+}
+
+// Text returns the text for a client of SQS. In a batch, prefix names the entry (rule 11.7).
+func (b *Broken) Text(prefix string) string {
+	switch {
+	case b.Code == Missing:
+		return "The request must contain the parameter " + prefix + b.SQS + "."
+	case b.SQS == "":
+		return "One or more parameters are invalid. Reason: " + b.Detail
+	case prefix != "":
+		return strings.Replace(b.SQS, "parameters are invalid", "parameters cannot be validated", 1)
+	}
+	return b.SQS
+}
+
+func badValue(parameter, value, reason string) string {
+	return fmt.Sprintf("Value %.2000s for parameter %s is invalid. Reason: %s", value, parameter, reason)
+}
+
+// Clip quotes s for an error, and shortens it if it is long.
+func Clip(s string) string {
+	if len(s) <= 64 {
+		return fmt.Sprintf("%q", s)
+	}
+	return fmt.Sprintf("%q... of %d bytes", s[:64], len(s))
+}
+
+// describeDisallowed describes the first character of s that a message cannot contain, or
+// returns "" if there is none (rule 2.5).
+func describeDisallowed(s string) string {
+	i := text.IndexDisallowed(s)
+	if i < 0 {
+		return ""
+	}
+	r, _ := utf8.DecodeRuneInString(s[i:])
+	if r == utf8.RuneError { // U+FFFD itself is allowed
+		return fmt.Sprintf("the byte 0x%02x at %d; it must be valid UTF-8", s[i], i)
+	}
+	return fmt.Sprintf("%U at %d; it can contain U+0009, U+000A, U+000D, U+0020 to U+D7FF, U+E000 to U+FFFD and U+10000 to U+10FFFF", r, i)
+}
