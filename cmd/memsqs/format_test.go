@@ -13,6 +13,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -76,4 +77,61 @@ func requireFields(t *testing.T, where string, want, got any) {
 	default:
 		require.Equal(t, want, got, where)
 	}
+}
+
+// The command of release a900f03 wrote testdata/topics/queues.db, from config.json and calls of a
+// client. calls.json has its answers after a restart. Amazon SNS refuses three of the policies.
+func TestStoredTopics(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/topics")))
+	text, err := os.ReadFile(filepath.Join(dir, "calls.json"))
+	require.NoError(t, err)
+	var recording struct {
+		Time    time.Time
+		Answers map[string]string
+	}
+	require.NoError(t, json.Unmarshal(text, &recording))
+	require.Len(t, recording.Answers, 13)
+
+	store, err := durable.Open(filepath.Join(dir, "queues.db"), durable.Options{KeepInFlight: true})
+	require.NoError(t, err)
+	defer store.Close()
+	server := sqshttp.NewServer(sqshttp.Options{Clock: memsqs.NewManualClock(recording.Time), Control: true})
+	require.NoError(t, server.Restore(store))
+	_, err = snshttp.Serve(server)
+	require.NoError(t, err)
+	for form, want := range recording.Answers {
+		w := httptest.NewRecorder()
+		server.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost/", strings.NewReader(form)))
+		require.Contains(t, w.Body.String(), want)
+	}
+	listener := httptest.NewServer(server)
+	defer listener.Close()
+	c := &command{endpoint: listener.URL}
+	requireSampleTopicsDeliver(t, c)
+	require.Equal(t, "1e126", server.Queue("numbers").Peek(1)[0].Attributes["a"].StringValue)
+}
+
+func TestConfigurationOfStoredTopics(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/topics")))
+	for _, file := range []string{"queues.db", "new.db"} {
+		c := start(t, "-control", "-config", "testdata/topics/config.json", "-data", filepath.Join(dir, file))
+		requireSampleTopicsDeliver(t, c)
+	}
+}
+
+func requireSampleTopicsDeliver(t *testing.T, c *command) {
+	t.Helper()
+	bodies := []string{`{"kind": "c", "v": 3}`, `{"kind": "c", "v": 4}`}
+	for _, body := range bodies {
+		require.NoError(t, c.publish("events", body))
+		require.NoError(t, c.publish("payments.fifo", "paid"))
+	}
+	require.Equal(t, bodies[:1], c.delivered(t, "orders"))
+	require.Equal(t, bodies[1:], c.delivered(t, "large"))
+	require.Equal(t, bodies, c.delivered(t, "dead"))
+	require.Equal(t, []string{"paid"}, c.delivered(t, "ledger.fifo"))
+	require.Len(t, c.delivered(t, "audit"), 1)
+	require.Regexp(t, `"Message" ?: ?"paid"`, c.delivered(t, "audit")[0])
 }
