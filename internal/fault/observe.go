@@ -44,6 +44,15 @@ func observers(q memsqs.AnyQueue) []Observer {
 	return all
 }
 
+// Adopt is called when a client creates q, which exists, with the given settings. It reports whether
+// a test has made q in the client's place, so that the settings are no conflict.
+func Adopt(q memsqs.AnyQueue, wanted memsqs.Config) bool {
+	return slices.ContainsFunc(q.Config().Journals, func(j memsqs.Journal) bool {
+		a, ok := j.(interface{ AdoptSettings(memsqs.Config) bool })
+		return ok && a.AdoptSettings(wanted)
+	})
+}
+
 // A request is a call that a server answers in the process.
 type request struct {
 	Call
