@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 )
 
 func main() {
@@ -111,6 +113,7 @@ func fileRows(d time.Duration) (all []row) {
 			ours := func(path string) float64 { return rate(openDurable(path)) }
 			add(load.text, writers, ours, "goqite", func(path string) float64 { return rate(openGoqite(path)) })
 			add(load.text, writers, ours, "river", func(path string) float64 { return rate(openRiver(path)) })
+			add(load.text, writers, ours, "JetStream", func(path string) float64 { return rate(openJetStream(path, jetstream.FileStorage, true)) })
 		}
 	}
 	return all
@@ -126,18 +129,17 @@ func report(w io.Writer, rows []row, only *regexp.Regexp, rounds int, d time.Dur
 		if !only.MatchString(r.text + " " + r.name) {
 			continue
 		}
-		var ours, others, ratios []float64
+		var ours, others []float64
 		for start := time.Now(); len(ours) < rounds || time.Since(start) < d; {
 			ours = append(ours, r.ours())
 			if r.other != nil {
 				others = append(others, r.other())
-				ratios = append(ratios, ours[len(ours)-1]/others[len(others)-1]) // of the same moment, because the machine's speed changes
 			}
 		}
 		value := median(ours)
 		cells := []any{r.text, r.unit.format(value), "", ""}
 		if r.other != nil {
-			value = median(ratios)
+			value /= median(others)
 			cells[2], cells[3] = r.name+" "+r.unit.format(median(others)), fmt.Sprintf("%.3gx", value)
 		}
 		fmt.Fprintf(w, format, cells...)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 )
 
@@ -48,6 +49,7 @@ func TestJobQueues(t *testing.T) {
 	require.Len(t, order(7), 1024)
 	for name, q := range map[string]jobQueue{
 		"durable": openDurable(dir + "/durable"), "goqite": openGoqite(dir + "/goqite"), "river": openRiver(dir + "/river"),
+		"JetStream": openJetStream(dir+"/nats", jetstream.FileStorage, true),
 	} {
 		handled := make(chan string, 2)
 		stop := q.work(2, func(body string) { handled <- body })
