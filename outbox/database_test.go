@@ -1,4 +1,4 @@
-package databases
+package outbox_test
 
 import (
 	"context"
@@ -6,8 +6,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -103,4 +105,36 @@ func TestDataOfVersion1(t *testing.T) {
 		route := outbox.RouteOnce(box, "", func(context.Context, *sql.Tx, memsqs.Message, int) error { return errors.New("handled again") })
 		require.NoError(e, pubsub.ByKind(route)(ctx, q.Peek(3)[2].Message))
 	})
+}
+
+func TestDumpOfSchema1OpensWhole(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		onBoth(t, func(e env) {
+			dialect, _, _ := strings.Cut(path.Base(e.Name()), "#")
+			e.exec(string(must(os.ReadFile("testdata/schema1-" + dialect + ".sql"))))
+			e.exec(`UPDATE memsqs_outbox_handled SET handled_at = $1`, time.Now().UnixMicro()) // not expired
+			q, fifo := must(memsqs.NewQueue(memsqs.Config{Name: "q"})), newFIFOQueue()
+			box := e.boxWith(outbox.Options{Queues: queues{"q": q, "fifo": fifo}, ManualMigration: manual})
+			var report []string
+			require.NoError(e, box.Report(ctx, func(queue string, waiting, due, refused int, oldest time.Time) {
+				report = append(report, fmt.Sprintf("%s %d %d %d %d", queue, waiting, due, refused, oldest.Year()))
+			}))
+			require.Equal(e, []string{"fifo 1 1 1 2026", "q 3 2 0 2026"}, report)
+			refused := must(box.Refused(ctx, 10))[0]
+			require.Contains(e, refused.Reason, "1024")
+			require.True(e, must(box.Retry(ctx, refused.ID)))
+			e.run(box)
+			e.awaitRows(1)
+			require.True(e, must(box.Cancel(ctx, e.db, "reminder")))
+			require.Equal(e, []string{strings.Repeat("a", 1100), "blocked"}, bodies(fifo, ""))
+			require.Equal(e, []string{"handled", "waiting 😀"}, bodies(q, ""))
+			m := q.Peek(2)[1]
+			require.Equal(e, []any{"tenant", "Root=1", memsqs.Delayed, []byte{0, 0xff}}, []any{m.GroupID, m.TraceHeader, m.State, m.Attributes["b"].BinaryValue})
+
+			once := box.Once("once", func(context.Context, *sql.Tx, memsqs.Message) error { return io.EOF })
+			require.NoError(e, once(ctx, q.Peek(1)[0].Message))
+			require.NoError(e, once(ctx, memsqs.Message{ID: "from another sender"}))
+			require.Equal(e, io.EOF, once(ctx, m.Message))
+		})
+	}
 }

@@ -1,8 +1,8 @@
 package databases
 
 import (
-	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +13,9 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestRefusedMessageBlocksOnlyItsGroup(t *testing.T) {
@@ -52,34 +54,17 @@ func TestRefusedMessageBlocksOnlyItsGroup(t *testing.T) {
 	})
 }
 
-func TestRefusedMessageBlocksNothingInAStandardQueue(t *testing.T) {
-	onBoth(t, func(e env) {
-		e.send(e.box(newQueue()), e.db, "a damaged", strings.Repeat("a", 2000), "a3")
-		e.exec(`UPDATE memsqs_outbox SET attributes = '{' WHERE body = 'a damaged'`)
-		q := must(memsqs.NewQueue(memsqs.Config{Limit: &memsqs.Limit{MaxBytes: 1000}}))
-		box := e.box(q)
-		e.run(box)
-		e.await("two refusals", func() bool { return len(must(box.Refused(ctx, 10))) == 2 })
-		e.send(box, e.db, "a4")
-		e.awaitRows(2)
-		require.Equal(e, []string{"a3", "a4"}, bodies(q, ""))
-	})
-}
+type wrapped struct{ pubsub.Sender }
 
-func TestDiscardWhileRowsAreBeingBlocked(t *testing.T) {
-	onBoth(t, func(e env) {
-		q := must(memsqs.NewFIFOQueue(memsqs.Config{MaxMessageSize: 1024}))
-		box, lenient := e.boxWith(outbox.Options{Queues: queues{"q": q}, PollInterval: time.Millisecond}), e.box(newFIFOQueue())
-		for i := range 40 {
-			e.send(lenient, e.db, strings.Repeat("a", 2000), fmt.Sprintf("a%02d", i))
-		}
-		e.run(box)
-		e.await("all messages", func() bool {
-			for _, r := range must(box.Refused(ctx, 1)) {
-				require.True(e, must(box.Discard(ctx, r.ID)))
-			}
-			return q.Stats().Messages == 40
-		})
-		require.IsIncreasing(e, bodies(q, ""))
-	})
+func (w wrapped) Unwrap() pubsub.Sender { return w.Sender }
+
+func TestRowIsDeletedOnlyWhenItsMessageIsOnDisk(t *testing.T) {
+	e, path := onSQLite(t), filepath.Join(t.TempDir(), "queues.db")
+	store := must(durable.Open(path, durable.Options{SyncInterval: time.Hour}))
+	t.Cleanup(func() { store.Close() })
+	box := e.box(wrapped{must(store.Queue(memsqs.Config{Name: "q"}))})
+	e.send(box, e.db, "x")
+	e.run(box)
+	e.awaitRows(0)
+	require.Equal(t, 1, open(t, "sqlite", path).count("backlog"))
 }

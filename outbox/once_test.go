@@ -1,4 +1,4 @@
-package databases
+package outbox_test
 
 import (
 	"context"

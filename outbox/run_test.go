@@ -1,11 +1,10 @@
-package databases
+package outbox_test
 
 import (
 	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,9 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
-	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/outbox"
-	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestIDsThatCommitOutOfOrder(t *testing.T) {
@@ -151,21 +148,6 @@ func TestRowThatCannotBeDeletedIsNotSentAgain(t *testing.T) {
 		e.awaitRows(0)
 		require.Equal(t, 1, q.Stats().Messages)
 	})
-}
-
-type wrapped struct{ pubsub.Sender }
-
-func (w wrapped) Unwrap() pubsub.Sender { return w.Sender }
-
-func TestRowIsDeletedOnlyWhenItsMessageIsOnDisk(t *testing.T) {
-	e, path := onSQLite(t), filepath.Join(t.TempDir(), "queues.db")
-	store := must(durable.Open(path, durable.Options{SyncInterval: time.Hour}))
-	t.Cleanup(func() { store.Close() })
-	box := e.box(wrapped{must(store.Queue(memsqs.Config{Name: "q"}))})
-	e.send(box, e.db, "x")
-	e.run(box)
-	e.awaitRows(0)
-	require.Equal(t, 1, open(t, "sqlite", path).count("backlog"))
 }
 
 func TestRunSurvivesLostConnections(t *testing.T) {
