@@ -133,6 +133,7 @@ type Summary struct {
 	Size             int // in bytes, with the attributes
 
 	SentAt           time.Time
+	Since            time.Time // by State: when it became visible, was last received, or entered the queue
 	InvisibleUntil   time.Time
 	ReceiveCount     int
 	State            State
@@ -154,6 +155,14 @@ func (q *core) summary(m *message) Summary {
 		ReceivedTooOften: q.isDeadLetter(m), Retrying: m.retrying, Interrupted: m.interrupted,
 		Failure: m.failure(), queue: q, body: m.bodyRef(),
 	}
+	since := m.due.at
+	switch m.state {
+	case InFlight:
+		since = m.receivedAt
+	case Delayed:
+		since = m.stored.at
+	}
+	s.Since = q.showTime(q.epoch + since)
 	if m.state != Visible {
 		s.InvisibleUntil = q.showTime(q.epoch + m.due.at)
 	}

@@ -133,3 +133,29 @@ func TestBrowseAndExplainNeedConstantMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	require.Less(t, before.TotalAlloc-after.TotalAlloc, uint64(1<<20))
 }
+
+func TestSummarySaysSinceWhenAMessageHasItsState(t *testing.T) {
+	clock := new(memsqs.ManualClock)
+	q, err := memsqs.NewQueue(memsqs.Config{Clock: clock, Delay: time.Minute})
+	require.NoError(t, err)
+	after := func(d time.Duration, state memsqs.State, lasts time.Duration) {
+		t.Helper()
+		clock.Advance(d)
+		m := slices.Collect(memsqs.Browse(q))[0]
+		require.Equal(t, state, m.State)
+		require.Equal(t, lasts, clock.Now().Sub(m.Since))
+	}
+	clock.Advance(time.Hour)
+	_, err = q.Send(t.Context(), memsqs.SendInput{Body: "17"})
+	require.NoError(t, err)
+	after(time.Second, memsqs.Delayed, time.Second)
+	after(time.Minute, memsqs.Visible, time.Second)
+	for range 2 {
+		msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
+		require.NoError(t, err)
+		clock.Advance(time.Second)
+		require.NoError(t, q.ChangeVisibility(t.Context(), msgs[0].ReceiptHandle, time.Minute))
+		after(time.Second, memsqs.InFlight, 2*time.Second)
+		after(time.Minute, memsqs.Visible, time.Second)
+	}
+}
