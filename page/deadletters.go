@@ -1,16 +1,23 @@
 package page
 
 import (
+	"bytes"
 	"cmp"
+	"hash/maphash"
+	"maps"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
 const (
-	maxReasons        = 8   // that the page shows
-	maxCountedReasons = 500 // at a time; errors with an id in their text are all different
+	maxReasons        = 8    // that the page shows
+	maxCountedReasons = 500  // at a time; errors with a name in their text are all different
+	maxQuoted         = 1000 // bytes of a quoted value, so that open quotes take linear time
 )
 
 // deadLetterAttributes describe an old failure, so a message loses them when it is sent again.
@@ -46,7 +53,7 @@ func (q *queue) reason(m *memsqs.Summary) string {
 	return cmp.Or(reason.StringValue, m.Failure.Error, unknown)
 }
 
-// source returns the queue to which people send a corrected copy of m.
+// source returns the queue to which people send a corrected copy of m, or else the queue of m.
 func (v *view) source(m *message) *queue {
 	if sources := m.Queue.Sources; m.DeadLetterSource == "" && len(sources) == 1 {
 		return sources[0]
@@ -70,39 +77,86 @@ type reasonCount struct {
 	Count  int
 }
 
-// Reasons returns the most frequent reasons of the dead letters, with exact counts.
-func (q *queue) Reasons() []reasonCount {
-	// The algorithm of Misra and Gries finds the frequent reasons in constant memory.
-	counts, spare := make(map[string]int), make(map[string]int)
-	total, exact := 0, true
-	for m := range memsqs.Browse(q.AnyQueue) {
-		total++
-		if counts[q.reason(&m)]++; len(counts) > maxCountedReasons {
-			clear(spare)
-			for reason, n := range counts {
-				if n > 1 {
-					spare[reason] = n - 1
-				}
+// pattern returns a reason with "…" in place of each value: a quoted text, a word with a digit, a
+// mail address or a path. It overwrites buffer, because a view can look at millions of reasons.
+func pattern(buffer []byte, reason string) []byte {
+	p := buffer[:0]
+	for rest := reason; rest != ""; {
+		n := quotedLen(rest)
+		isValue := n > 0
+		if !isValue {
+			if n = strings.IndexFunc(rest, endsWord); n < 0 {
+				n = len(rest)
+			} else if n == 0 {
+				_, n = utf8.DecodeRuneInString(rest)
 			}
-			counts, spare, exact = spare, counts, false
+			isValue = strings.ContainsAny(rest[:n], "0123456789@") || rest[0] == '/'
+		}
+		if isValue {
+			p = append(p, "…"...)
+		} else {
+			p = append(p, rest[:n]...)
+		}
+		rest = rest[n:]
+	}
+	if !bytes.ContainsFunc(p, unicode.IsLetter) { // the value is the reason, for example a code
+		return append(p[:0], reason...)
+	}
+	return p
+}
+
+// endsWord also reports the letters of Chinese, Japanese and Korean, which need no spaces.
+func endsWord(r rune) bool { return r <= ' ' || r >= 0x2e80 || strings.ContainsRune(`,:;=()[]{}"`, r) }
+
+// quotedLen returns the length of the quoted text at the start of s, or 0.
+func quotedLen(s string) int {
+	for i := 1; i < min(len(s), maxQuoted) && (s[0] == '"' || s[0] == '\'' || s[0] == '`'); i++ {
+		switch s[i] {
+		case '\\':
+			i++
+		case s[0]:
+			return i + 1
 		}
 	}
-	if !exact {
-		frequent := counts
-		counts, total = make(map[string]int), 0
-		for m := range memsqs.Browse(q.AnyQueue) {
-			total++
-			if reason := q.reason(&m); frequent[reason] > 0 {
-				counts[reason]++
+	return 0
+}
+
+// Reasons returns the most frequent reasons of the dead letters, with exact counts. Reasons that
+// differ only in values count as one, which is their pattern.
+func (q *queue) Reasons() []reasonCount {
+	var buffer []byte
+	seed := maphash.MakeSeed()
+	keyOf := func(reason string) uint64 {
+		buffer = pattern(buffer, reason)
+		return maphash.Bytes(seed, buffer)
+	}
+	// The algorithm of Misra and Gries finds the frequent patterns in constant memory.
+	frequent, spare := make(map[uint64]int), make(map[uint64]int)
+	for m := range memsqs.Browse(q.AnyQueue) {
+		if frequent[keyOf(q.reason(&m))]++; len(frequent) > maxCountedReasons {
+			clear(spare)
+			for key, n := range frequent {
+				if n > 1 {
+					spare[key] = n - 1
+				}
 			}
+			frequent, spare = spare, frequent
+		}
+	}
+	counts, total := make(map[uint64]reasonCount), 0
+	for m := range memsqs.Browse(q.AnyQueue) {
+		total++
+		reason := q.reason(&m)
+		if key := keyOf(reason); frequent[key] > 0 {
+			shown := cmp.Or(counts[key].Reason, reason)
+			if shown != reason && shown != string(buffer) {
+				shown = string(buffer)
+			}
+			counts[key] = reasonCount{shown, counts[key].Count + 1}
 		}
 	}
 
-	var top []reasonCount
-	for reason, n := range counts {
-		top = append(top, reasonCount{reason, n})
-	}
-	slices.SortFunc(top, func(a, b reasonCount) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Reason, b.Reason)) })
+	top := slices.SortedFunc(maps.Values(counts), func(a, b reasonCount) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Reason, b.Reason)) })
 	top = top[:min(len(top), maxReasons)]
 	for _, r := range top {
 		total -= r.Count

@@ -3,6 +3,7 @@ package page
 import (
 	"fmt"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,7 +42,7 @@ func TestDeadLettersDiffer(t *testing.T) {
 func TestManyReasons(t *testing.T) {
 	dead := newQueue(t, memsqs.Config{Name: "dead"})
 	for i := range 3000 {
-		reason := fmt.Sprint("no order ", i)
+		reason := "no customer " + letters(i)
 		if i >= 2000 && i%10 == 0 {
 			reason = "timeout"
 		}
@@ -50,4 +51,43 @@ func TestManyReasons(t *testing.T) {
 	reasons := Handler{Queues: []memsqs.AnyQueue{dead}}.load()[0].Reasons()
 	require.Equal(t, reasonCount{"timeout", 100}, reasons[0])
 	require.Equal(t, []reasonCount{{"", 2893}}, reasons[maxReasons:])
+}
+
+// letters returns a word without digits for each n.
+func letters(n int) string {
+	return strings.Map(func(r rune) rune { return r - '0' + 'a' }, fmt.Sprint(n))
+}
+
+func TestPattern(t *testing.T) {
+	for reason, want := range map[string]string{
+		`"a \" b" is unknown`:                 "… is unknown",
+		"can't find 'ada', won't try `ben`":   "can't find …, won't try …",
+		"order 17 (id=4f0c-9a) took 1.5s":     "order … (id=…) took …",
+		"dial tcp 10.0.0.1:5432: i/o timeout": "dial tcp …:…: i/o timeout",
+		"open /tmp/a for ada@example.com":     "open … for …",
+		"注文17がありません":                          "注文…がありません",
+		"E1001":                               "E1001",
+		`{"error":"no stock"}`:                `{"error":"no stock"}`,
+		"an \"open \xff\\":                    "an \"open \xff\\",
+	} {
+		require.Equal(t, want, string(pattern(nil, reason)))
+	}
+}
+
+// The count of a reason, its list and an action on that list mean the same messages.
+func TestReasonsIgnoreValues(t *testing.T) {
+	q, dead := newQueue(t, memsqs.Config{Name: "q"}), newQueue(t, memsqs.Config{Name: "dead"})
+	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+	for i := range 70 {
+		deadLetter(t, q, dead, "1", fmt.Sprintf("%q is unknown", letters(i)))
+	}
+	for _, reason := range []string{"status 503", "status 503", `"a" is locked`} {
+		deadLetter(t, q, dead, "1", reason)
+	}
+	require.Contains(t, read(t, h, "queue=dead", nil), `Reasons 70 … is unknown 2 status 503 1 "a" is locked`)
+	list := func(reason string) string { return "queue=dead&reason=" + url.QueryEscape(reason) }
+	require.Equal(t, 70, rows(h, list("… is unknown")))
+	require.Equal(t, 1, rows(h, list(`"a" is unknown`)))
+	require.Contains(t, read(t, h, list("… is unknown"), url.Values{"action": {"retry-all"}}), "70 messages retried.")
+	require.Equal(t, 3, dead.Stats().Messages)
 }

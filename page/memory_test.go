@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -39,7 +40,7 @@ func backlog(t testing.TB, n int) (h Handler, views map[string]string) {
 	var last memsqs.SendResult
 	for i := range n {
 		id := strconv.Itoa(i)
-		in := memsqs.SendInput{Body: `{"Order": ` + id + `}`, GroupID: id, DeduplicationID: id, Attributes: withReason("No order " + id)}
+		in := memsqs.SendInput{Body: `{"Order": ` + id + `}`, GroupID: id, DeduplicationID: id, Attributes: withReason("No order " + id + " of " + letters(i))}
 		in.Attributes["key"] = memsqs.Attribute{DataType: "Binary", BinaryValue: make([]byte, 64)}
 		last, err = q.Send(t.Context(), in)
 		require.NoError(t, err)
@@ -49,6 +50,7 @@ func backlog(t testing.TB, n int) (h Handler, views map[string]string) {
 		"queue":     "queue=q.fifo",
 		"last page": "queue=q.fifo&show=delayed&from=" + strconv.Itoa(n-perPage),
 		"failing":   "queue=q.fifo&show=failing",
+		"reason":    "queue=q.fifo&reason=none",
 		"events":    "queue=q.fifo&show=events",
 		"search":    "find=99%7D",
 		"message":   "queue=q.fifo&message=" + last.MessageID,
@@ -57,12 +59,13 @@ func backlog(t testing.TB, n int) (h Handler, views map[string]string) {
 }
 
 func TestViewsOfBacklog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills a large queue")
+	n := 12_000
+	if os.Getenv("MEMSQS_CI") != "" && !testing.Short() {
+		n = 250_000
 	}
-	h, views := backlog(t, 250_000)
+	h, views := backlog(t, n)
 	require.Equal(t, perPage, rows(h, views["last page"]))
-	require.Contains(t, read(t, h, views["message"], nil), `"Order": 249999`)
+	require.Contains(t, read(t, h, views["message"], nil), `"Order": `+strconv.Itoa(n-1))
 	for _, query := range views {
 		requireSmall(t, h, query)
 	}

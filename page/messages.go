@@ -94,6 +94,9 @@ func (m *message) Reason() string { return m.Queue.reason(&m.Summary) }
 // inBackoff reports whether m has failed, and is hidden until its next attempt.
 func inBackoff(m *memsqs.Summary) bool { return m.Retrying && m.State == memsqs.InFlight }
 
+// isHeld reports whether a receiver has m.
+func isHeld(m *memsqs.Summary) bool { return !m.Retrying && m.State == memsqs.InFlight }
+
 // InBackoff is inBackoff for the template.
 func (m *message) InBackoff() bool { return inBackoff(&m.Summary) }
 
@@ -181,7 +184,7 @@ type detail struct {
 	Body    string    // only its beginning if the message is gone
 	Text    string    // the body to show: with line breaks if it is JSON
 	IsLong  bool      // Text leaves out the end
-	Target  *queue    // gets a corrected copy
+	Target  *queue    // has the form for a corrected copy
 	History []step    // latest first
 	Since   time.Time // when the history begins
 }

@@ -2,17 +2,18 @@ package page
 
 import (
 	"cmp"
-	"net/url"
+	"context"
 	"slices"
 	"strings"
 )
 
 const maxProblems = 5 // above the table of queues
 
-// An overview is the first page: the problems, and a table of queues.
+// An overview is the first page: the problems, and tables of queues and outboxes.
 type overview struct {
 	pager
 	Rows        []row
+	Outboxes    []outboxRow
 	Problems    []problem
 	Hidden      int  // problems that are not shown
 	AllProblems bool // the pages have problems instead of Rows
@@ -48,11 +49,12 @@ func (v *view) named(text string) []*queue {
 	return slices.DeleteFunc(slices.Clone(v.Queues), func(q *queue) bool { return !s.in(q.Name) && !s.in(q.Topics...) })
 }
 
-// newOverview returns the overview of queues, which are sorted by name.
-func newOverview(query url.Values, queues []*queue) *overview {
-	o := &overview{pager: newPager(query), AllProblems: query.Get("show") == "warnings"}
+// overview returns the overview of queues, which are sorted by name.
+func (v *view) overview(ctx context.Context, queues []*queue) *overview {
+	o := &overview{pager: newPager(v.Query), AllProblems: v.Query.Get("show") == "warnings"}
 	// Losses come first. Then each queue gets a line before any queue gets a second one.
 	var lost, first, rest []problem
+	o.Outboxes, first = readOutboxes(ctx, v.Outboxes, newSearch(v.Query.Get("name")))
 	rows := make([]row, len(queues))
 	for i, q := range queues {
 		problems := q.Problems()

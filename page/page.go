@@ -46,6 +46,10 @@ type Handler struct {
 	// Topics returns the names of the topics that feed a queue. It can be nil. For the topics of an
 	// snshttp.Server, use its method TopicsOf.
 	Topics func(queue string) []string
+
+	// Outboxes are shown on the first page, under names of your choice. Each update of that page
+	// counts their rows. An outbox that fails, or takes more than 3 seconds, gets a warning.
+	Outboxes map[string]Outbox
 }
 
 //go:embed *.html page.css page.js
@@ -65,6 +69,7 @@ type view struct {
 	Fail       func(n int, operation string, failure error) (stop func())
 	Operations []string // that can fail
 	Queues     []*queue
+	Outboxes   map[string]Outbox
 
 	// The result of an action.
 	Done   string
@@ -110,7 +115,7 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	v := &view{ReadOnly: h.ReadOnly, Fail: h.Fail, Operations: operations, Queues: h.load(), Query: query}
+	v := &view{ReadOnly: h.ReadOnly, Fail: h.Fail, Operations: operations, Queues: h.load(), Outboxes: h.Outboxes, Query: query}
 	if v.Queue = v.queue(query.Get("queue")); v.Queue == nil && query.Has("queue") {
 		v.Failed = fmt.Sprintf("there is no queue %q", query.Get("queue"))
 	}
@@ -148,16 +153,16 @@ func (v *view) fill(r *http.Request) {
 	case v.Queue != nil:
 		v.List = v.list(ctx, query, v.Queue)
 	case query.Has("queue"): // is gone; a refresh must not put another list under its heading
-		v.Overview = newOverview(query, v.Queues)
+		v.Overview = v.overview(ctx, v.Queues)
 	case searching:
 		v.List = v.list(ctx, query, v.named(query.Get("name"))...)
 	default:
 		queues := v.named(query.Get("name"))
-		if v.Overview = newOverview(query, queues); len(queues) == 1 {
+		if v.Overview = v.overview(ctx, queues); len(queues) == 1 {
 			v.List = v.list(ctx, query, queues...)
 		}
 	}
-	if id := query.Get("copy"); id != "" && r.Method != http.MethodPost && !refresh {
+	if id := query.Get("copy"); id != "" && v.Queue != nil && r.Method != http.MethodPost && !refresh {
 		v.Draft = v.copyOf(id)
 	}
 }

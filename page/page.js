@@ -24,7 +24,7 @@ function localize(root) {
 localize(document);
 
 // An update would undo what the reader has opened, selected or chosen.
-const inUse = "details[open], input:checked, option:checked:not(:first-child), select:focus, :is(input, button, summary):focus-visible";
+const inUse = "details[open], input:checked, option:checked:not(:first-child), select:focus, :is(input, button, summary, pre):focus-visible";
 
 // update replaces the parts of the page that change by themselves.
 async function update() {

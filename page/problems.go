@@ -3,6 +3,7 @@ package page
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -10,13 +11,19 @@ import (
 
 const (
 	expiryWarningTime = 7 * 24 * time.Hour // after the latest expiry
-	maxNamed          = 3                  // failing messages of a queue
+	maxNamed          = 3                  // stuck messages of a queue
 	minCounted        = 10_000             // messages among which to count blocked ones, at each update
+
+	// How long messages can stand still without a warning.
+	maxIdle    = time.Minute     // if no receiver is at work
+	maxBusy    = 5 * time.Minute // if receivers have messages
+	maxBlocked = time.Hour       // whatever the visibility timeout is
 )
 
 // A problem is something that an operator should look at.
 type problem struct {
-	Queue   *queue
+	Queue   *queue // nil for an outbox
+	Outbox  string
 	Message *message // that has the problem, or nil
 	Others  string   // how many other messages fail, or ""
 	Text    string
@@ -46,21 +53,25 @@ func (q *queue) Problems() []problem {
 		text := fmt.Sprintf("%s expired unhandled. The retention is %s.", plural(int(s.Expired), "message"), duration(q.Config.Retention))
 		problems = append(problems, problem{Queue: q, Text: text, Lost: true})
 	}
+	if left := q.Config.Retention - s.OldestAge; left < q.Config.Retention/4 {
+		add("The oldest message expires in %s.", duration(left))
+	}
 	if q.IsDead && s.Messages > 0 {
 		add("%s. The oldest was sent %s ago.", plural(s.Messages, "dead letter"), duration(s.OldestAge))
 	}
 	if s.InFlight >= q.Config.MaxInFlight {
 		add("%s in flight, which is the limit.", plural(s.InFlight, "message"))
 	}
-	if !q.IsDead {
-		problems = append(problems, q.failing()...)
+	if !q.IsDead && s.Messages > 0 {
+		problems = append(problems, q.stuck()...)
 	}
-	switch idle := q.Now.Sub(latest(a.LastReceived, a.Since)); {
-	case q.IsDead || s.Visible == 0 || s.Waiting > 0:
-	case s.Received == 0 && s.OldestAge > 10*time.Second:
-		add("%s, but nothing has ever received from this queue.", plural(s.Visible, "visible message"))
-	case idle > time.Minute:
-		add("%s, but nothing has received one for %s.", plural(s.Visible, "visible message"), duration(idle))
+	if l := q.Config.Limit; !q.IsDead && q.isFull() && (!l.Wait || a.Out == 0) {
+		add("The Limit of memory is reached, so sends fail or wait.")
+	}
+	if dead := q.DeadLetters; dead != nil && dead.Key == "" { // it has no line of its own
+		for _, p := range dead.Problems() {
+			add("Its dead-letter queue %s: %s", dead.Title(), p.Text)
+		}
 	}
 	if a.ReceivedAgain > 0 && a.Deleted == 0 && len(a.Failing) == 0 && s.Messages > 0 {
 		add("Receivers fail: in the last 5 minutes, messages were received again %s, and none was deleted.", plural(a.ReceivedAgain, "time"))
@@ -73,34 +84,64 @@ func (q *queue) Problems() []problem {
 	return problems
 }
 
-// failing returns the oldest messages that have failed, or that have many receives. In a FIFO
-// group, only the first such message matters.
-func (q *queue) failing() []problem {
-	recorded, retrying := len(q.Activity.Failing), q.Stats.Retrying // that are still to find
-	if recorded+retrying == 0 {
-		return nil
+// isFull reports whether the Limit has no room for another message like the oldest.
+func (q *queue) isFull() bool {
+	for m := range memsqs.Browse(q.AnyQueue) {
+		return !q.Config.Limit.Fits(1, m.Size)
 	}
+	return !q.Config.Limit.Fits(1, 1)
+}
+
+// stuck returns the oldest messages that fail or hang, and a problem if nothing receives. In a FIFO
+// group, only the first such message matters. The messages themselves show this, because the
+// recording may have begun a moment ago.
+func (q *queue) stuck() []problem {
+	s := q.Stats
+	recorded, retrying, held := len(q.Activity.Failing), s.Retrying, 0 // that are still to find
+	if q.FIFO() || len(s.Noisy) > 0 {                                  // otherwise receivers have the oldest messages
+		held = q.InFlight()
+	}
+	patience := max(maxBusy, *q.Config.VisibilityTimeout)
+	if s.Visible > 0 {
+		patience = min(patience, maxBlocked)
+	}
+	// A receiver can take ten messages of a group, and handle them one by one.
+	moving := sync.OnceValue(func() map[string]bool { return q.groupsWithDelete(patience) })
+	hangs := func(m *memsqs.Summary) bool {
+		return isHeld(m) && q.Now.Sub(m.Since) > patience && !(q.FIFO() && moving()[m.GroupID])
+	}
+
 	var named []*message
+	var waited time.Duration // the longest time for which a message has been visible
+	received := q.Activity.LastReceived
 	blocked := make(map[string]int) // messages behind the named ones, by FIFO group
 	seen, others, atLeast := 0, 0, ""
 	for m := range memsqs.Browse(q.AnyQueue) {
-		if seen++; seen > minCounted && (others > 0 || recorded <= 0 && retrying <= 0) {
+		mayHang := held > 0 && len(named) == 0 && q.Now.Sub(m.SentAt) > patience
+		if seen++; seen > minCounted && (others > 0 || recorded <= 0 && retrying <= 0 && !mayHang) {
 			atLeast = "at least "
 			break
 		}
 		if q.Activity.Failing[m.ID] {
 			recorded--
 		}
-		if inBackoff(&m) {
+		switch {
+		case inBackoff(&m):
 			retrying--
+		case isHeld(&m):
+			held--
+			received = latest(received, m.Since)
+		case m.State == memsqs.Visible:
+			waited = max(waited, q.Now.Sub(m.Since))
 		}
 		switch _, isBlocked := blocked[m.GroupID]; {
 		case isBlocked:
 			blocked[m.GroupID]++
-		case m.Failure.Error == "" && m.ReceiveCount < manyReceives:
 		case len(named) == maxNamed:
-			others++
-		default:
+			if q.fails(&m) {
+				others++
+			}
+		case q.fails(&m) || hangs(&m) || q.expiresDelayed(&m):
 			named = append(named, &message{Summary: m, Queue: q})
 			if q.FIFO() {
 				blocked[m.GroupID] = 0
@@ -111,7 +152,12 @@ func (q *queue) failing() []problem {
 	var problems []problem
 	for _, m := range named {
 		text := fmt.Sprintf("has been received %s and never deleted.", plural(m.ReceiveCount, "time"))
-		if m.Failure.Error != "" {
+		switch {
+		case hangs(&m.Summary):
+			text = fmt.Sprintf("has been in flight for %s.", duration(q.Now.Sub(m.Since)))
+		case q.expiresDelayed(&m.Summary):
+			text = "expires before its delay ends."
+		case m.Failure.Error != "":
 			text = fmt.Sprintf("– %s failed with “%s”.", strings.ToLower(m.Attempt()), clip(100, m.Failure.Error))
 		}
 		if m.InBackoff() {
@@ -128,7 +174,59 @@ func (q *queue) failing() []problem {
 	if others > 0 {
 		problems = append(problems, problem{Queue: q, Others: atLeast + plural(others, "message")})
 	}
+	if text := q.unattended(waited, received); text != "" && (s.Waiting == 0 || len(named) == 0) {
+		problems = append(problems, problem{Queue: q, Text: plural(s.Visible, "visible message") + ", but " + text})
+	}
 	return problems
+}
+
+// unattended says that nothing receives the visible messages, or returns "". One of them has waited
+// for the given time. The time of the latest receive is zero if it is unknown.
+func (q *queue) unattended(waited time.Duration, received time.Time) string {
+	limit := maxIdle
+	if q.Stats.Waiting > 0 {
+		limit = maxBlocked
+	} else if q.InFlight() > 0 {
+		limit = maxBusy
+	}
+	switch idle := q.Now.Sub(received); {
+	case q.Stats.Received == 0 && q.Stats.Waiting == 0 && waited > 10*time.Second:
+		return "nothing has ever received from this queue."
+	case min(waited, idle) < limit:
+		return ""
+	case received.IsZero():
+		return fmt.Sprintf("no receiver is at work. One has waited for %s.", duration(waited))
+	default:
+		return fmt.Sprintf("nothing has received one for %s.", duration(idle))
+	}
+}
+
+// fails reports whether m has failed, or has many receives in this queue.
+func (q *queue) fails(m *memsqs.Summary) bool {
+	if m.Failure.Error != "" || m.ReceiveCount < manyReceives {
+		return m.Failure.Error != ""
+	}
+	receives, _, _ := memsqs.Progress(q.AnyQueue, m.ReceiptHandle()) // 0 if m has left
+	return receives >= manyReceives
+}
+
+func (q *queue) expiresDelayed(m *memsqs.Summary) bool {
+	return m.State == memsqs.Delayed && m.InvisibleUntil.Sub(m.SentAt) >= q.Config.Retention
+}
+
+// groupsWithDelete returns the groups of which a message was deleted within the given time.
+func (q *queue) groupsWithDelete(within time.Duration) map[string]bool {
+	groups := make(map[string]bool)
+	if r := recorderOf(q.AnyQueue); r != nil {
+		r.each(func(e *event) bool {
+			recent := q.Now.Sub(e.At) <= within
+			if recent && e.Kind == memsqs.EventDeleted {
+				groups[e.GroupID] = true
+			}
+			return recent
+		})
+	}
+	return groups
 }
 
 func latest(a, b time.Time) time.Time {

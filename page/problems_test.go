@@ -1,6 +1,9 @@
 package page
 
 import (
+	"cmp"
+	"context"
+	"log/slog"
 	"net/url"
 	"strconv"
 	"strings"
@@ -11,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // The first page says what is stuck, and nothing else.
@@ -166,4 +170,150 @@ func TestFailedAttempt(t *testing.T) {
 		fail(t, q, handle, 3*time.Hour, "no stock")
 		require.Contains(t, read(t, h, message, nil), "The message expires in 2 h 53 min, before the next one.")
 	})
+}
+
+// consume runs a Consumer whose handler takes the time in the body, until the test ends.
+func consume(t *testing.T, q memsqs.AnyQueue) {
+	c := pubsub.Consumer{Queue: q, Logger: slog.New(slog.DiscardHandler), Handler: func(_ context.Context, m memsqs.Message) error {
+		d, err := time.ParseDuration(m.Body)
+		select {
+		case <-time.After(d):
+		case <-t.Context().Done():
+		}
+		return err
+	}}
+	done := make(chan error)
+	go func() { done <- c.Run(t.Context()) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+}
+
+// "Nothing is stuck" means that messages move and none is in danger, even at the first visit.
+func TestStuckOrNot(t *testing.T) {
+	const calm = "Nothing is stuck"
+	type (
+		config = memsqs.Config
+		T      = *testing.T
+		Q      = memsqs.AnyQueue
+	)
+	sent := 0
+	put := func(t T, q Q, n int, group, body string) {
+		for range n {
+			in := memsqs.SendInput{Body: body, GroupID: group}
+			if sent++; q.FIFO() {
+				in.DeduplicationID = strconv.Itoa(sent)
+			}
+			send(t, q, in)
+		}
+	}
+	handle := func(t T, q Q) { require.NoError(t, q.Delete(t.Context(), receive(t, q))) }
+	jobs := func(n int, group, body string, then time.Duration) func(T, Q) {
+		return func(t T, q Q) {
+			put(t, q, n, group, body)
+			consume(t, q)
+			time.Sleep(then)
+		}
+	}
+	addDead := func(t T, q Q) Q {
+		dead := newQueue(t, config{Name: "dead"})
+		require.NoError(t, q.Configure(func(c *config) { c.DeadLetterQueue, c.MaxReceiveCount = dead, 5 }))
+		return dead
+	}
+	fifo, patient := config{Name: "q.fifo"}, config{Name: "q.fifo", VisibilityTimeout: new(12 * time.Hour)}
+	for _, test := range []struct {
+		name       string
+		cfg        config
+		run        func(T, Q)
+		want       string
+		unrecorded string // if it differs
+	}{
+		{"hung group", fifo, jobs(101, "a", "99h", 6*time.Hour), "(group a) has been in flight for 6 h. It blocks 100 messages", ""},
+		{"hung group with a long timeout", patient, jobs(101, "a", "99h", 2*time.Hour), "in flight for 2 h.", ""},
+		{"hung handler", config{}, jobs(1, "", "99h", 6*time.Minute), "in flight for 6 min.", ""},
+		{"hung group behind a large one that moves", patient, func(t T, q Q) {
+			put(t, q, minCounted+5, "a", "1")
+			put(t, q, 1, "b", "1")
+			first, _ := receive(t, q), receive(t, q)
+			time.Sleep(2 * time.Hour)
+			require.NoError(t, q.Delete(t.Context(), first))
+			receive(t, q)
+		}, "(group b) has been in flight for 2 h.", ""},
+		{"group hidden by hand", fifo, func(t T, q Q) {
+			put(t, q, 2, "a", "1s")
+			require.NoError(t, q.ChangeVisibility(t.Context(), q.Peek(1)[0].ReceiptHandle, 12*time.Hour))
+			consume(t, q)
+			time.Sleep(2*time.Hour + time.Second)
+		}, "1 visible message, but no receiver is at work.", ""},
+		{"stopped receiver", config{}, func(t T, q Q) {
+			put(t, q, 2, "", "1")
+			handle(t, q)
+			time.Sleep(time.Hour)
+		}, "nothing has received one for 1 h.", "no receiver is at work. One has waited for 1 h."},
+		{"stopped receiver with a message", patient, func(t T, q Q) {
+			put(t, q, 2, "a", "1")
+			receive(t, q)
+			time.Sleep(6 * time.Minute)
+		}, "nothing has received one for 6 min.", ""},
+		{"poison message", config{VisibilityTimeout: new(time.Duration)}, func(t T, q Q) {
+			put(t, q, 1, "", "1")
+			for range manyReceives {
+				receive(t, q)
+			}
+		}, "received 3 times and never deleted.", ""},
+		{"backlog near its retention", config{Retention: time.Hour}, jobs(700, "", "1m", 50*time.Minute), "The oldest message expires in 10 min.", ""},
+		{"delay beyond the retention", config{Retention: time.Minute, Delay: 2 * time.Minute}, jobs(1, "", "1s", 0), "expires before its delay ends.", ""},
+		{"no room", config{Limit: &memsqs.Limit{MaxBytes: 5}}, jobs(2, "", "1m", 0), "The Limit of memory is reached", ""},
+		{"dead letter that is not on the page", config{}, func(t T, q Q) { deadLetter(t, q, addDead(t, q), "1", "no") }, "Its dead-letter queue dead: 1 dead letter.", ""},
+		{"closed dead-letter queue", config{}, func(t T, q Q) { addDead(t, q).Close() }, "Its dead-letter queue dead: The queue is closed.", ""},
+
+		{"empty dead-letter queue", config{}, func(t T, q Q) { addDead(t, q) }, calm, ""},
+		{"old backlog that moves", config{}, jobs(700, "", "4m", 3*time.Hour+3*time.Minute), calm, ""},
+		{"long job within its timeout", patient, jobs(1, "a", "4h", 3*time.Hour), calm, ""},
+		{"delay", config{Delay: 15 * time.Minute}, jobs(1, "", "1s", 14*time.Minute), calm, ""},
+		{"end of a delay between two polls", config{Delay: time.Minute}, func(t T, q Q) {
+			put(t, q, 1, "", "1")
+			time.Sleep(time.Minute + time.Second)
+		}, calm, ""},
+		{"first message after a quiet night", config{}, func(t T, q Q) {
+			put(t, q, 1, "", "1")
+			handle(t, q)
+			time.Sleep(8 * time.Hour)
+			put(t, q, 1, "", "1")
+		}, calm, ""},
+		{"senders that keep pace", config{Limit: &memsqs.Limit{MaxMessages: 1, Wait: true}}, func(t T, q Q) {
+			consume(t, q)
+			put(t, q, 3, "", "1s")
+		}, calm, "sends fail or wait"},
+		{"batch of a group that moves", fifo, func(t T, q Q) {
+			put(t, q, 10, "a", "1")
+			msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{MaxMessages: 10, VisibilityTimeout: new(time.Hour)})
+			require.NoError(t, err)
+			for _, m := range msgs[:8] {
+				time.Sleep(time.Minute)
+				require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
+			}
+		}, calm, "in flight for 8 min."},
+	} {
+		for recorded, want := range map[bool]string{true: test.want, false: cmp.Or(test.unrecorded, test.want)} {
+			t.Run(test.name+", recorded "+strconv.FormatBool(recorded), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var q Q
+					var err error
+					if test.cfg.Name == fifo.Name {
+						q, err = memsqs.NewFIFOQueue(test.cfg)
+					} else {
+						q, err = memsqs.NewQueue(test.cfg)
+					}
+					require.NoError(t, err)
+					t.Cleanup(func() { q.Close() }) // frees its Limit
+					if recorded {
+						Record(q)
+					}
+					test.run(t, q)
+					synctest.Wait()
+					top, _, _ := strings.Cut(read(t, Handler{Queues: []Q{q}}, "", nil), "Search")
+					require.Contains(t, top, want)
+				})
+			})
+		}
+	}
 }

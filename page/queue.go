@@ -53,7 +53,7 @@ func (h Handler) load() []*queue {
 			if q.DeadLetters = byIdentity[identity(dead)]; q.DeadLetters != nil {
 				q.DeadLetters.Sources = append(q.DeadLetters.Sources, q)
 			} else {
-				q.DeadLetters = &queue{AnyQueue: dead}
+				q.DeadLetters = &queue{AnyQueue: dead, IsDead: true}
 				q.DeadLetters.update()
 			}
 		}

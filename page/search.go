@@ -91,9 +91,10 @@ func normalize(dst []byte, text string) []byte {
 // A filter chooses messages, for a list and for an action on all messages of that list.
 type filter struct {
 	Show   string // "", "visible", "inflight", "retrying", "delayed", "failing" or "events"
-	Reason string // of dead letters, or ""
+	Reason string // of dead letters, or its pattern, or ""
 	Find   string
 	search *search
+	buffer []byte // for patterns
 }
 
 func newFilter(query url.Values) filter {
@@ -108,7 +109,7 @@ func (f *filter) matches(q *queue, m *memsqs.Summary) (bool, error) {
 	case "visible":
 		shown = m.State == memsqs.Visible
 	case "inflight":
-		shown = m.State == memsqs.InFlight && !m.Retrying
+		shown = isHeld(m)
 	case "retrying":
 		shown = inBackoff(m)
 	case "delayed":
@@ -116,7 +117,11 @@ func (f *filter) matches(q *queue, m *memsqs.Summary) (bool, error) {
 	case "failing":
 		shown = m.ReceiveCount >= manyReceives || m.Failure.Error != ""
 	}
-	if !shown || f.Reason != "" && q.reason(m) != f.Reason {
+	if shown && f.Reason != "" && q.reason(m) != f.Reason {
+		f.buffer = pattern(f.buffer, q.reason(m))
+		shown = string(f.buffer) == f.Reason
+	}
+	if !shown {
 		return false, nil
 	}
 	return f.search.inMessage(m)

@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/text"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // send sends a message.
@@ -22,6 +24,11 @@ func (v *view) send(r *http.Request) error {
 	value := func(name string) string { return strings.ReplaceAll(r.PostFormValue(name), "\r\n", "\n") }
 	in := memsqs.SendInput{Body: restoreLineBreaks(value("body"), value("breaks")), GroupID: value("group"), DeduplicationID: value("deduplication"), Attributes: make(map[string]memsqs.Attribute)}
 	v.Draft = r.PostForm // until the message has been sent
+	if r.PostForm.Has("to") {
+		if q = v.queue(r.PostFormValue("to")); q == nil {
+			return errors.New("choose a queue under “Send to”")
+		}
+	}
 	if q.FIFO() && in.DeduplicationID == "" {
 		in.DeduplicationID = text.NewUUID()
 	}
@@ -91,7 +98,11 @@ func (v *view) copyOf(id string) url.Values {
 			}
 			fmt.Fprintf(&attributes, "%s=%s\n", name, value)
 		}
-		return url.Values{"original": {q.Title()}, "body": {m.Body}, "breaks": {lineBreaks(m.Body)}, "group": {m.GroupID}, "attributes": {attributes.String()}}
+		to := v.Queue.Key
+		if _, failed := m.Attributes[pubsub.DeadLetterReason]; v.Queue.IsDead || q == v.Queue && (failed || m.DeadLetterSource != "") {
+			to = "" // people must choose, because no handler may ever get a copy in this queue
+		}
+		return url.Values{"to": {to}, "original": {q.Title()}, "body": {m.Body}, "breaks": {lineBreaks(m.Body)}, "group": {m.GroupID}, "attributes": {attributes.String()}}
 	}
 	v.report(errGone)
 	return nil

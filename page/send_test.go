@@ -3,6 +3,7 @@ package page
 import (
 	"html/template"
 	"maps"
+	"net/url"
 	"slices"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func TestEditAndSendAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, serve(h, "queue=dead&message="+id, nil).Body.String(), "?queue=orders&amp;copy="+id+"#send")
 
-	form := (&view{Queues: h.load()}).copyOf(id)
+	form := draft(h, "orders", id)
 	page := serve(h, "queue=orders&copy="+id, nil).Body.String()
 	for _, name := range []string{"body", "group", "attributes"} {
 		require.Contains(t, page, template.HTMLEscapeString(form.Get(name)))
@@ -58,7 +59,7 @@ func TestCopyOfDeadLetter(t *testing.T) {
 		h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
 		id := deadLetter(t, q, dead, test.original, "no stock")
 		require.Contains(t, serve(h, "queue=dead&message="+id, nil).Body.String(), "?queue=q&amp;copy="+id)
-		form := (&view{Queues: h.load()}).copyOf(id)
+		form := draft(h, "q", id)
 		form.Set("action", "send")
 		form.Set("body", test.fromBrowser)
 		read(t, h, "queue=q", form)
@@ -66,4 +67,44 @@ func TestCopyOfDeadLetter(t *testing.T) {
 		require.Equal(t, test.want, m.Body)
 		require.Equal(t, []string{"kind"}, slices.Collect(maps.Keys(m.Attributes)))
 	}
+}
+
+// If a dead letter's source is unknown or not on the page, people choose the queue for a copy.
+func TestCopyAsksForQueue(t *testing.T) {
+	for _, kind := range []string{"shared", "source not shown", "behind an ordinary message"} {
+		dead := newQueue(t, memsqs.Config{Name: "dead"})
+		q := newQueue(t, memsqs.Config{Name: "q"})
+		h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+		var id string
+		switch kind {
+		case "shared":
+			for _, name := range []string{"a", "b"} {
+				h.Queues = append(h.Queues, newQueue(t, memsqs.Config{Name: name, DeadLetterQueue: dead, MaxReceiveCount: 1}))
+			}
+			id = send(t, dead, memsqs.SendInput{Body: "17"})
+		case "source not shown":
+			id = deadLetter(t, newQueue(t, memsqs.Config{Name: "other"}), dead, "17", "no")
+		default:
+			send(t, dead, memsqs.SendInput{Body: "16"})
+			id = send(t, dead, memsqs.SendInput{Body: "17", Attributes: withReason("no")})
+		}
+		before := dead.Stats().Messages
+		require.NotContains(t, serve(h, "queue=dead&copy="+id, nil).Body.String(), `" selected`, kind)
+		form := draft(h, "dead", id)
+		form.Set("action", "send")
+		require.Regexp(t, "did not work: choose a queue.* Send to choose a queue", read(t, h, "queue=dead", form), kind)
+		for _, to := range []string{"gone", "q", "dead"} {
+			require.Equal(t, before, dead.Stats().Messages, kind)
+			form.Set("to", to)
+			read(t, h, "queue=dead", form)
+		}
+		require.Equal(t, []int{1, before + 1}, []int{q.Stats().Messages, dead.Stats().Messages}, kind)
+	}
+}
+
+// draft returns the Send form of a queue for a copy of a message.
+func draft(h Handler, queue, id string) url.Values {
+	v := &view{Queues: h.load()}
+	v.Queue = v.queue(queue)
+	return v.copyOf(id)
 }

@@ -1,0 +1,60 @@
+package page
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A fakeOutbox has rows for one queue. It ignores its context.
+type fakeOutbox struct {
+	queue                 string
+	waiting, due, refused int
+	oldestDue             time.Time
+	takes                 time.Duration
+	err                   error
+}
+
+func (o *fakeOutbox) Report(_ context.Context, report func(string, int, int, int, time.Time)) error {
+	time.Sleep(o.takes)
+	report(o.queue, o.waiting, o.due, o.refused, o.oldestDue)
+	return o.err
+}
+
+// The queues of the rows need not be on the page.
+func TestOutboxes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shop := &fakeOutbox{queue: "<b>mail", waiting: 5, due: 2, oldestDue: time.Now()}
+		h := Handler{Outboxes: map[string]Outbox{"shop": shop, "billing": &fakeOutbox{queue: "<b>mail", waiting: 1}}}
+		time.Sleep(20 * time.Second)
+		require.Regexp(t, "Nothing is stuck.* <b>mail billing 1 0 – 0 <b>mail shop 5 2 20 s 0", read(t, h, "", nil))
+		time.Sleep(time.Minute)
+		require.Contains(t, read(t, h, "", nil), "Needs attention Outbox shop 2 due rows not sent to <b>mail. The oldest was due 1 min 20 s ago.")
+		shop.due, shop.refused = 0, 1
+		for _, query := range []string{"", "show=warnings", "name=mail"} {
+			require.Contains(t, read(t, h, query, nil), "Needs attention Outbox shop The queue <b>mail has refused 1 row.")
+		}
+		require.NotContains(t, read(t, h, "name=billing", nil), "shop")
+	})
+}
+
+func TestOutboxesThatFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		text := read(t, Handler{Outboxes: map[string]Outbox{
+			"a": &fakeOutbox{takes: time.Hour},
+			"b": &fakeOutbox{takes: time.Hour},
+			"c": &fakeOutbox{queue: "partial", err: errors.New("no database")},
+			"d": (*fakeOutbox)(nil),
+			"e": &fakeOutbox{queue: "mail", waiting: 7, takes: time.Second},
+		}}, "", nil)
+		require.Equal(t, outboxTimeout, time.Since(start))
+		require.Regexp(t, "Outbox a .*no answer within 3 s Outbox b .*no answer.* Outbox c .*no database Outbox d .*nil pointer.* mail e 7", text)
+		require.NotContains(t, text, "partial")
+		time.Sleep(time.Hour) // the bubble checks that all goroutines end
+	})
+}
