@@ -51,6 +51,18 @@ func TestAlerts(t *testing.T) {
 			s.consume(name, &pubsub.Consumer{Queue: q, DeadLetterQueue: s.remote(dead), MaxReceiveCount: 1}, failure)
 			queues = append(queues, q)
 		}
+		reminders, _ := s.outbox(healthy, 20*time.Minute)
+		s.start(reminders.Run)
+		s.outbox(s.queue(memsqs.Config{Name: "not-running"}), 0)
+		small := s.queue(memsqs.Config{Name: "small"})
+		refusing, _ := s.outbox(small, 0)
+		require.NoError(t, small.Configure(func(cfg *memsqs.Config) { cfg.MaxMessageSize = 1024 }))
+		s.start(refusing.Run)
+		_, db := s.outbox(s.queue(memsqs.Config{Name: "locked"}), time.Hour)
+		tx, err := db.Begin() // takes the only connection
+		require.NoError(t, err)
+		defer tx.Rollback()
+
 		for minute := range minutes {
 			command.add(minute, s.server)
 			program.add(minute, s.exporter)
@@ -70,7 +82,12 @@ func TestAlerts(t *testing.T) {
 	})
 	t.Run("command", func(t *testing.T) { command.check(t, fired, lasting) })
 	t.Run("otelmemsqs", func(t *testing.T) {
-		program.check(t, append(fired, "NewDeadLetters mail", "NewDeadLetters sms.fifo"), lasting)
+		outboxes := []string{"OutboxIsStuck not-running", "OutboxIsStuck", "OutboxHasRefusedRows small"}
+		fired := slices.Concat(fired, outboxes, []string{"NewDeadLetters mail", "NewDeadLetters sms.fifo"})
+		program.check(t, fired, slices.Concat(lasting, outboxes))
+		for _, rule := range submatches(`alert: (\w+)`, manual(t)) {
+			require.Contains(t, strings.Join(fired, " "), rule, "the rule has no test")
+		}
 	})
 }
 
@@ -88,7 +105,8 @@ func (r recording) add(minute int, metrics http.Handler) {
 	}
 }
 
-// check tests which alerts fire at any time, and which still fire at the end. Each is "rule queue".
+// check tests which alerts fire at any time, and which still fire at the end. Each is "rule queue",
+// or "rule" if it has no queue.
 func (r recording) check(t *testing.T, fired, lasting []string) {
 	var test strings.Builder
 	test.WriteString("rule_files: [rules.yml]\ntests:\n- interval: 1m\n  input_series:\n")
@@ -100,14 +118,14 @@ func (r recording) check(t *testing.T, fired, lasting []string) {
 		fmt.Fprintf(&test, "  - expr: count by (alertname, messaging_destination_name) (%s)\n    eval_time: %dm\n    exp_samples:\n", expr, minutes-1)
 		for _, alert := range alerts {
 			rule, queue, _ := strings.Cut(alert, " ")
-			fmt.Fprintf(&test, "    - {labels: '{alertname=%q, messaging_destination_name=%q}', value: 1}\n", rule, queue)
+			if queue != "" {
+				queue = fmt.Sprintf(", messaging_destination_name=%q", queue)
+			}
+			fmt.Fprintf(&test, "    - {labels: '{alertname=%q%s}', value: 1}\n", rule, queue)
 		}
 	}
 	rules := submatches("(?s)```yaml\n(.*?)```", manual(t))
 	require.Len(t, rules, 1)
-	for _, rule := range submatches(`alert: (\w+)`, rules[0]) {
-		require.Contains(t, strings.Join(fired, " "), rule, "the rule has no test")
-	}
 
 	promtool := exec.Command("promtool", "test", "rules", "test.yml")
 	promtool.Dir = t.TempDir()

@@ -3,10 +3,12 @@ package telemetry
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,12 +21,14 @@ import (
 	"github.com/stretchr/testify/require"
 	exporter "go.opentelemetry.io/otel/exporters/prometheus"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	_ "modernc.org/sqlite"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/otelmemsqs"
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 	"github.com/memsqs/memsqs/sqshttp"
 )
@@ -75,9 +79,29 @@ func (s *service) consume(name string, c *pubsub.Consumer, result error) {
 	c.Backoff = func(int) time.Duration { return 30 * time.Second }
 	c.Logger = slog.New(slog.DiscardHandler)
 	s.Instrument(name, c)
+	s.start(c.Run)
+}
+
+// start calls run until the test ends.
+func (s *service) start(run func(context.Context) error) {
 	done := make(chan error)
-	go func() { done <- c.Run(s.t.Context()) }()
+	go func() { done <- run(s.t.Context()) }()
 	s.t.Cleanup(func() { require.NoError(s.t, <-done) })
+}
+
+// outbox returns an observed outbox for a queue of the same name, with a row that is due after the
+// given time.
+func (s *service) outbox(q memsqs.AnyQueue, after time.Duration) (*outbox.Box, *sql.DB) {
+	ctx, name := s.t.Context(), q.Config().Name
+	db, err := sql.Open("sqlite", filepath.Join(s.t.TempDir(), "app.db?_pragma=busy_timeout(10000)&_txlock=immediate"))
+	require.NoError(s.t, err)
+	s.t.Cleanup(func() { db.Close() })
+	db.SetMaxOpenConns(1)
+	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{name: q}, PollInterval: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(s.t, err)
+	require.NoError(s.t, box.SendAt(ctx, db, name, memsqs.SendInput{Body: strings.Repeat("x", 2000)}, time.Now().Add(after), "reminder"))
+	require.NoError(s.t, s.ObserveOutbox(name, box))
+	return box, db
 }
 
 func (s *service) put(q pubsub.Sender) {
@@ -113,6 +137,7 @@ func TestManualListsAllMetrics(t *testing.T) {
 		q := s.queue(memsqs.Config{Name: "orders"})
 		s.put(s.Sender("orders", q))
 		s.consume("orders", &pubsub.Consumer{Queue: q}, nil)
+		s.outbox(q, time.Hour)
 		const name = `((?:memsqs|messaging)_\w+)`
 		exported := submatches("# TYPE "+name, scrape(s.exporter))
 		require.Contains(t, exported, "memsqs_queue_messages")
