@@ -2,126 +2,111 @@ package pubsub
 
 import (
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 )
 
-// An attempt is the part of a lease that belongs to the call of its handler.
+// An attempt is the context of a call of the handler. A Batch finds it even inside other handlers.
 type attempt struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	parent attemptContext // of ctx
-
-	began     instant       // when the handler began, or went on after collecting
-	timeoutAt instant       // zero without a HandlerTimeout
-	timeLeft  time.Duration // of the HandlerTimeout, at began
-	lateEnd   instant       // replaces the end of the Grace if the handler began after it
-	hurried   chan struct{} // closed when the lease is urgent; nil until a Batch needs it
-	owner     *lease        // while blocked: whose handler still runs
-	followers []*lease      // blocked by this handler
-	overdue   bool          // timeoutAt has passed
+	context.Context
+	lease    *lease
+	loop     *loop
+	handlers int      // how many the run has
+	timeout  *timeout // nil without a HandlerTimeout
 }
 
-func (a *attempt) init(l *lease) {
-	a.parent.lease = l
-	if a.timeLeft = l.run.HandlerTimeout; a.timeLeft > 0 {
-		a.parent.done = make(chan struct{})
+type attemptKey struct{}
+
+func (a *attempt) Value(key any) any {
+	if key == (attemptKey{}) {
+		return a
 	}
-	a.ctx, a.cancel = context.WithCancelCause(&a.parent)
+	return a.Context.Value(key)
 }
 
-// startClock starts the times of the handler.
-func (l *lease) startClock(now instant) {
-	l.began, l.overdue = now, false
-	if l.run.HandlerTimeout > 0 {
-		l.timeoutAt = now.add(l.timeLeft)
-		wall := time.Now()
-		l.parent.deadline.Store(new(wall.Add(l.timeoutAt.sub(l.run.instantOf(wall)))))
+// QueueOf describes the queue whose message a handler has. The context must be that of the handler,
+// or a child of it. Otherwise the result is the zero Description.
+func QueueOf(ctx context.Context) Description {
+	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
+		return a.loop.report.queue
 	}
-	if stop := &l.run.stop; stop.begun && now >= stop.graceEnd && l.lateEnd == 0 {
-		l.lateEnd = now.add(lateGrace)
-	}
-	l.enter(handling)
+	return Description{}
 }
 
 // collect stops the times of the handler while the message waits in a Batch. The result is closed
 // when the message cannot wait any longer. The state must not be locked.
-func (l *lease) collect() <-chan struct{} {
-	now := l.run.lock()
-	defer l.run.unlock()
-	if l.hurried == nil {
-		if l.hurried = make(chan struct{}); l.urgent {
-			close(l.hurried)
-		}
+func (a *attempt) collect() <-chan struct{} {
+	a.lease.collect(a.loop.lock())
+	defer a.loop.unlock()
+	if a.lease.state == collecting && a.timeout != nil {
+		a.timeout.pause()
 	}
-	if !l.urgent && l.state == handling && l.ctx.Err() == nil {
-		l.timeLeft -= now.sub(l.began)
-		l.enter(collecting)
-	}
-	return l.hurried
+	return a.lease.hurried
 }
 
 // resume ends what collect has begun.
-func (l *lease) resume(now instant) {
-	if l.state == collecting {
-		l.startClock(now)
+func (a *attempt) resume(now instant) {
+	if a.lease.state == collecting {
+		if a.lease.start(now); a.timeout != nil {
+			a.timeout.Deadline()
+		}
 	}
 }
 
-// leaseKey is the key of the *lease in a handler's context. A Batch finds its run through it, even
-// inside other handlers.
-type leaseKey struct{}
+// A timeout is a context whose time can be paused. It has only one child.
+type timeout struct {
+	context.Context // never done
+	done            chan struct{}
+	child           func()
+	timer           *time.Timer
 
-// An attemptContext ends with the HandlerTimeout. It differs from [context.WithTimeout] in that its
-// deadline moves by the time that the message waits in a Batch. Its only child is attempt.ctx.
-type attemptContext struct {
-	lease    *lease
-	deadline atomic.Pointer[time.Time]
-	done     chan struct{} // nil without a HandlerTimeout
-	child    func()
+	mu       sync.Mutex    // guards the fields below
+	deadline time.Time     // zero during a pause
+	left     time.Duration // during a pause
 }
 
-func (c *attemptContext) Deadline() (time.Time, bool) {
-	if t := c.deadline.Load(); t != nil {
-		return *t, true
+// withTimeout returns a context with the values of ctx that ends after d, or with life.
+func withTimeout(ctx, life context.Context, d time.Duration) (_ context.Context, _ *timeout, release func()) {
+	t := &timeout{Context: context.WithoutCancel(ctx), done: make(chan struct{}), deadline: time.Now().Add(d)}
+	ctx, cancel := context.WithCancelCause(t)
+	t.timer = time.AfterFunc(d, func() { close(t.done); t.child() })
+	end := func() { t.timer.Stop(); cancel(context.Cause(life)) }
+	stop := context.AfterFunc(life, end)
+	return ctx, t, func() { stop(); end() }
+}
+
+func (t *timeout) pause() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer.Stop() {
+		t.left, t.deadline = time.Until(t.deadline), time.Time{}
 	}
-	return time.Time{}, false
 }
 
-func (c *attemptContext) Done() <-chan struct{} { return c.done }
+// Deadline ends a pause.
+func (t *timeout) Deadline() (time.Time, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.deadline.IsZero() {
+		t.deadline = time.Now().Add(t.left)
+		t.timer.Reset(t.left)
+	}
+	return t.deadline, true
+}
 
-func (c *attemptContext) Err() error {
+func (t *timeout) Done() <-chan struct{} { return t.done }
+
+func (t *timeout) Err() error {
 	select {
-	case <-c.done:
+	case <-t.done:
 		return context.DeadlineExceeded
 	default:
 		return nil
 	}
 }
 
-func (c *attemptContext) Value(key any) any {
-	if key == (leaseKey{}) {
-		return c.lease
-	}
-	return c.lease.run.ctx.Value(key)
-}
-
 // AfterFunc lets package context end the child without a goroutine for each handler.
-func (c *attemptContext) AfterFunc(f func()) (stop func() bool) {
-	c.child = f
+func (t *timeout) AfterFunc(f func()) (stop func() bool) {
+	t.child = f
 	return func() bool { return false }
-}
-
-func (c *attemptContext) expire() {
-	close(c.done)
-	c.child()
-}
-
-// QueueName returns the name of the queue whose message a handler has. The context must be that of
-// the handler, or a child of it. Otherwise, or if the queue has no name, the result is empty.
-func QueueName(ctx context.Context) string {
-	if l, ok := ctx.Value(leaseKey{}).(*lease); ok {
-		return Describe(l.run.Queue).Name()
-	}
-	return ""
 }

@@ -1,86 +1,35 @@
 package pubsub
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
-
-	"github.com/memsqs/memsqs"
 )
 
-// A caller makes the calls of one kind for the messages that wait for them. After a failure, it
-// pauses, but never for so long that a lease ends without another try.
-type caller struct {
-	run  *run
-	size int // the most messages of a call
-
-	// call makes a call for some messages and applies the answer. It unlocks the state in between.
-	// It returns an error if the caller should pause.
-	call func(batch []*lease, began instant) (trouble error)
-
-	task func() // next; a method value would allocate for each call
-
-	queue    []*lease
-	running  int // calls under way
-	starting int // those of them that have not taken their messages yet
-	retry    retry
+// A source is the queue of a run, with what each call to it needs.
+type source struct {
+	Description
+	calls    Receiver
+	maxCalls int
+	loop     *loop
+	stop     *stopper
 }
 
-func (c *caller) init(r *run, size int, call func([]*lease, instant) error) {
-	*c = caller{run: r, size: size, call: call, task: c.next}
-}
-
-func (c *caller) advance(now instant) instant {
-	for {
-		// A message does not wait until a call is full. But while one call is under way, only full
-		// calls are added.
-		switch n := len(c.queue) - c.starting*c.size; {
-		case n <= 0, c.running > 0 && (n < c.size || c.retry.failures > 0 || c.running >= c.run.maxCalls()):
-			return 0
-		case now < c.retry.until:
-			// New messages and a stop can shorten the pause.
-			c.retry.hurry(earliest(c.queue[len(c.queue)-1].deadline, c.run.stop.deadline()))
-			if now < c.retry.until {
-				return c.retry.until
-			}
-		}
-		c.running++
-		c.starting++
-		c.run.pool.start(c.task)
+// failed reports a failed call. If the queue refuses such calls, it ends the run.
+func (q *source) failed(err error, pause time.Duration, now instant) {
+	if v := q.Judge(err); v == TryAgain || v == Denied {
+		q.loop.report.queueError(slog.LevelWarn, "the queue has failed", err, pause)
+	} else if q.stop.err == nil && !q.stop.finished {
+		q.stop.err = err
+		q.stop.begin(now)
+		q.loop.report.queueError(slog.LevelError, "the queue refuses calls, so the Consumer stops", err, 0)
 	}
 }
 
-// next makes the next call. The state must not be locked.
-func (c *caller) next() {
-	r := c.run
-	began := r.lock()
-	c.starting--
-	batch := make([]*lease, 0, min(c.size, len(c.queue)))
-	n := 0
-	for ; n < len(c.queue) && len(batch) < c.size; n++ {
-		if l := c.queue[n]; l.state != over {
-			batch = append(batch, l)
-		}
-	}
-	c.queue = slices.Delete(c.queue, 0, n)
-	if len(batch) > 0 {
-		if trouble := c.call(batch, began); trouble != nil {
-			now := r.now
-			r.callFailed(trouble, c.retry.fail(began, now, c.deadline(nil, now)), now)
-		} else {
-			c.retry = retry{}
-		}
-	}
-	c.running--
-	r.unlock()
-}
-
-// deadline returns when the first lease ends, of those in the queue and in batch.
-func (c *caller) deadline(batch []*lease, now instant) instant {
-	end := c.run.stop.deadline()
-	for _, leases := range [...][]*lease{batch, c.queue} {
+// deadline returns when the run or the first of some leases ends.
+func (q *source) deadline(now instant, lines ...line) instant {
+	end := q.stop.deadline
+	for _, leases := range lines {
 		for _, l := range leases {
 			if l.state != over && l.deadline > now {
 				end = earliest(end, l.deadline)
@@ -90,48 +39,71 @@ func (c *caller) deadline(batch []*lease, now instant) instant {
 	return end
 }
 
-// callTime returns how long a call can take, so that a lease leaves time for a second try.
-func (r *run) callTime() time.Duration { return min(max(r.leases.length/3, minCallTime), maxCallTime) }
+// A caller makes the calls of one kind for the messages that wait for them. After a failure, it
+// pauses, but never for so long that a lease ends without another try.
+type caller struct {
+	queue *source
+	line  *line
+	size  int // the most messages of a call
 
-// callFailed reports a failed call. If the queue refuses such calls, it ends the run.
-func (r *run) callFailed(err error, pause time.Duration, now instant) {
-	if isClosed(r.Queue, err) || isRefusal(err) {
-		r.stop.abort(err, now)
-	} else {
-		r.reportQueueError(slog.LevelWarn, "the queue has failed", err, pause)
+	// call makes a call for some messages and applies the answer. It unlocks the state in between.
+	// It returns an error if the caller should pause.
+	call func(batch line, began instant) (trouble error)
+
+	task func() // next; a method value would allocate for each call
+
+	running  int // calls under way
+	starting int // those of them that have not taken their messages yet
+	retry    retry
+}
+
+func (c *caller) init(q *source, l *line, size int, call func(line, instant) error) {
+	*c = caller{queue: q, line: l, size: size, call: call, task: c.next}
+}
+
+func (c *caller) advance(now instant) instant {
+	for {
+		// A message does not wait until a call is full. But while one call is under way, only full
+		// calls are added.
+		switch n := len(*c.line) - c.starting*c.size; {
+		case n <= 0, c.running > 0 && (n < c.size || c.retry.failures > 0 || c.running >= c.queue.maxCalls):
+			return 0
+		case now < c.retry.until:
+			// New messages and a stop can shorten the pause.
+			c.retry.hurry(earliest((*c.line)[len(*c.line)-1].deadline, c.queue.stop.deadline))
+			if now < c.retry.until {
+				return c.retry.until
+			}
+		}
+		c.running++
+		c.starting++
+		c.queue.loop.pool.start(c.task)
 	}
 }
 
-// errTryAgain is the error of a message if a call has failed for a reason that has nothing to do
-// with the message.
-var errTryAgain = errors.New("pubsub: try again")
-
-// callBatch calls the queue with some entries, and returns an error for each. If some of them are
-// errTryAgain, trouble is the reason. If the queue refuses the whole batch, callBatch makes a call
-// for each entry. The state must not be locked.
-func callBatch[E any](r *run, limit time.Duration, entries []E, f func(context.Context, []E) error) (errs [maxBatchEntries]error, trouble error) {
-	send := func(from, to int) (refused bool) {
-		ctx, cancel := callContext(r.stop.calls, r.Queue, limit)
-		defer cancel()
-		err := f(ctx, entries[from:to])
-		batch, partly := errors.AsType[*memsqs.BatchError](err)
-		for i := from; i < to; i++ {
-			errs[i] = err
-			if partly {
-				errs[i] = batch.Failed[i-from]
-			}
-			if errs[i] != nil && (!isRefusal(errs[i]) || isClosed(r.Queue, errs[i])) {
-				trouble, errs[i] = errs[i], errTryAgain
-			}
-		}
-		return err != nil && !partly && trouble == nil
-	}
-	if n := len(entries); n > 0 && send(0, n) && n > 1 {
-		for i := range n {
-			send(i, i+1)
+// next makes the next call. The state must not be locked.
+func (c *caller) next() {
+	q := c.queue
+	began := q.loop.lock()
+	c.starting--
+	batch := make([]*lease, 0, min(c.size, len(*c.line)))
+	n := 0
+	for ; n < len(*c.line) && len(batch) < c.size; n++ {
+		if l := (*c.line)[n]; l.state != over {
+			batch = append(batch, l)
 		}
 	}
-	return errs, trouble
+	*c.line = slices.Delete(*c.line, 0, n)
+	if len(batch) > 0 {
+		if trouble := c.call(batch, began); trouble != nil {
+			now := q.loop.now
+			q.failed(trouble, c.retry.fail(began, now, q.deadline(now, *c.line)), now)
+		} else {
+			c.retry = retry{}
+		}
+	}
+	c.running--
+	q.loop.unlock()
 }
 
 // A retry says when the next call of one kind can be made.

@@ -1,11 +1,9 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -131,104 +129,11 @@ type Consumer struct {
 	// Deprecated: The Consumer chooses the wait time.
 	WaitTime time.Duration
 
-	epoch  time.Time   // of instants; set once, with mu held
-	warned atomic.Bool // of the retention of the dead-letter queue
-
-	mu       sync.Mutex // guards the fields below, and the state of all runs
-	now      instant    // when mu was last locked
-	runs     []*run
-	owners   map[string]*lease // whose handlers run, by lease.key
+	// All runs share these. The monitor guards owners and throttle.
+	monitor  monitor
+	owners   map[string]*lease
 	throttle throttle
-}
-
-// A Rate is a number of messages in a time: Rate{Messages: 100, Per: time.Minute}.
-type Rate struct {
-	Messages int
-	Per      time.Duration // zero means a second
-}
-
-// Hooks are functions for metrics and tests. Each can be nil. They can be called
-// concurrently. A hook must return soon, because a handler or a call to the queue waits
-// for it. The Consumer does not recover from a panic in a hook.
-//
-// After Received, there is one call of Deleted, Released or LeaseLost for each message. For a dead letter,
-// there is a call of DeadLettered, and then one of Deleted.
-type Hooks struct {
-	// Received is called when a receive has returned messages. It took the given time,
-	// including the wait for a message.
-	Received func(msgs []memsqs.Message, took time.Duration)
-
-	// Handled is called when a handler has returned.
-	Handled func(m memsqs.Message, err error, took time.Duration)
-
-	// DeadLettered is called when a message has gone to the dead-letter queue. The error
-	// says why.
-	DeadLettered func(m memsqs.Message, err error)
-
-	// Deleted is called when a message has been deleted.
-	Deleted func(m memsqs.Message)
-
-	// Released is called when a message has been given back. It becomes visible after the
-	// given time.
-	Released func(m memsqs.Message, after time.Duration)
-
-	// LeaseLost is called when a message no longer belongs to its handler, which may still run. The
-	// error matches [ErrLeaseLost] and says why.
-	LeaseLost func(m memsqs.Message, err error)
-
-	// QueueError is called when a call to the queue or the dead-letter queue has failed. The
-	// Consumer tries again after the pause. If the pause is zero, the error ends Run.
-	QueueError func(err error, pause time.Duration)
-
-	// Failed is called before Handled when a handler has returned an error or panicked.
-	//
-	// Deprecated: Use Handled, which gets the error.
-	Failed func(m memsqs.Message, err error, took time.Duration)
-}
-
-// Reasons why the context of a handler is done. Use [context.Cause] to get them.
-var (
-	// ErrLeaseLost means that the message no longer belongs to the handler. Its visibility timeout has
-	// ended, and another receiver may have it. Or it has been deleted. The result of the handler has
-	// no effect.
-	ErrLeaseLost = errors.New("pubsub: another receiver may have the message")
-
-	// ErrStopped means that Run stops, and that the Grace of the [Consumer] is over. If the handler
-	// returns an error, the message becomes visible at once, unless it has no attempt left.
-	ErrStopped = errors.New("pubsub: the consumer stops")
-)
-
-// Run handles messages until ctx is done. Then it receives no more messages, waits for the
-// handlers, and returns nil. The stop takes at most Grace plus 6 seconds, unless a handler ignores its
-// context: Run waits for every handler.
-//
-// If the queue is closed, or refuses a call with a [*memsqs.Error], Run returns that error. After
-// other errors, it tries again until ctx is done.
-func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, nil) }
-
-// Drain handles messages as Run does, and returns nil when the queue is empty: no message is
-// visible, delayed or in flight. If ctx is done first, Drain returns the error of ctx.
-//
-// The queue must have a method Stats, like a [*memsqs.Queue] or an awssqs.Queue. On Amazon SQS, its
-// numbers are approximate and can miss messages of the last minute. So Drain also waits for an
-// empty receive, and for the messages that it has given back.
-func (c *Consumer) Drain(ctx context.Context) error {
-	d := &drainer{returning: make(map[string]instant)}
-	switch q := c.Queue.(type) {
-	case interface{ Stats() memsqs.Stats }:
-		d.exact = true
-		d.count = func(context.Context) (int, error) { return q.Stats().Messages, closedError(q) }
-	case interface {
-		Stats(context.Context) (memsqs.Stats, error)
-	}:
-		d.count = func(ctx context.Context) (int, error) {
-			stats, err := q.Stats(ctx)
-			return stats.Messages, err
-		}
-	default:
-		return refuse(memsqs.ErrInvalidParameterValue, "Drain needs a Queue that has a method Stats; this is a %T", c.Queue)
-	}
-	return c.run(ctx, d)
+	warned   warnings
 }
 
 // Pause makes the Consumer receive no messages for a time. Handlers that run continue. A handler can
@@ -240,33 +145,19 @@ func (c *Consumer) Drain(ctx context.Context) error {
 //
 // If the Consumer is already paused for longer, Pause does nothing. [Consumer.Resume] ends a pause.
 func (c *Consumer) Pause(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pauseUntil(max(c.throttle.pausedUntil, c.readClock().add(d)))
+	c.monitor.update(func(now instant) { c.throttle.pausedUntil = max(c.throttle.pausedUntil, now.add(d)) })
 }
 
 // Resume ends a pause. Otherwise it does nothing.
-func (c *Consumer) Resume() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pauseUntil(0)
-}
-
-// pauseUntil changes the pause of all runs. c.mu must be held.
-func (c *Consumer) pauseUntil(t instant) {
-	c.throttle.pausedUntil = t
-	for _, r := range c.runs {
-		r.wake(c.readClock())
-	}
-}
+func (c *Consumer) Resume() { c.monitor.update(func(instant) { c.throttle.pausedUntil = 0 }) }
 
 // check refuses fields that are out of range.
 func (c *Consumer) check(ctx context.Context) error {
 	bad := memsqs.ErrInvalidParameterValue
-	switch {
+	switch least := max(c.VisibilityTimeout, time.Second); {
 	case ctx == nil:
 		return refuse(bad, "the context is nil")
-	case c.Queue == nil:
+	case Describe(c.Queue).missing:
 		return refuse(memsqs.ErrMissingParameter, "the Consumer has no Queue")
 	case c.Handler == nil:
 		return refuse(memsqs.ErrMissingParameter, "the Consumer has no Handler")
@@ -284,6 +175,17 @@ func (c *Consumer) check(ctx context.Context) error {
 		return refuse(memsqs.ErrMissingParameter, "MaxReceiveCount is %d, but there is no DeadLetterQueue", c.MaxReceiveCount)
 	case c.MaxCalls < 0:
 		return refuse(bad, "MaxCalls is %d; it must be positive, or 0 for 100", c.MaxCalls)
+	case c.MaxMessages < 0 || c.MaxMessages > maxBatchEntries:
+		return refuse(bad, "MaxMessages is %d; it must be 1 to 10, or 0 for 10", c.MaxMessages)
+	case c.WaitTime < 0 || c.WaitTime > maxWaitTime:
+		return refuse(bad, "WaitTime is %v; it must be 0 to %v", c.WaitTime, maxWaitTime)
+	case c.MaxVisibility != 0 && c.MaxVisibility < least || c.MaxVisibility > maxVisibility:
+		return refuse(bad, "MaxVisibility is %v; it must be %v to %v, or 0 for the most", c.MaxVisibility, least, maxVisibility)
 	}
-	return c.checkDeprecated()
+	return nil
+}
+
+// deadLetterQueue returns DeadLetterQueue, or the field that it replaces.
+func (c *Consumer) deadLetterQueue() *target {
+	return cmp.Or(newTarget(c.DeadLetterQueue), newTarget(c.DeadLetter))
 }

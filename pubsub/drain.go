@@ -17,10 +17,9 @@ const (
 //
 // An approximate count of zero is not enough. A receive must also come back empty, at a time when
 // all messages that the run has given back would be visible.
-//
-// A nil drainer never stops its run.
 type drainer struct {
-	count func(context.Context) (int, error)
+	queue *source
+	count func(context.Context) (int, error) // nil unless the run is a Drain
 	exact bool
 
 	period    int // changes with each message, so that answers to earlier calls can be ignored
@@ -32,34 +31,41 @@ type drainer struct {
 	done      bool
 }
 
-func (d *drainer) advance(r *run, now instant) instant {
+// enable makes the run a Drain, and reports whether the queue allows that.
+func (d *drainer) enable() bool {
+	d.count, d.exact = d.queue.counter()
+	return d.count != nil
+}
+
+// advance must be called only while the run is idle.
+func (d *drainer) advance(now instant, receiving bool) instant {
 	switch {
-	case d == nil || r.stop.begun || len(r.leases.list) > 0 || r.handlers.busy > 0:
-	case d.nothingLeft() && r.receiver.asked == 0: // a last message must not meet a stop
+	case d.count == nil || d.queue.stop.begun:
+	case d.nothingLeft() && !receiving: // a last message must not meet a stop
 		d.done = true
-		r.stop.begin(now)
+		d.queue.stop.begin(now)
 	case d.counting:
 	case now < d.retry.until:
 		return d.retry.until
 	default:
 		d.counting = true
 		period := d.period
-		r.pool.start(func() { d.ask(r, period, now) })
+		d.queue.loop.pool.start(func() { d.ask(period, now) })
 	}
 	return 0
 }
 
 // ask counts the messages. The state must not be locked.
-func (d *drainer) ask(r *run, period int, began instant) {
-	ctx, cancel := callContext(r.stop.calls, r.Queue, maxCallTime)
+func (d *drainer) ask(period int, began instant) {
+	ctx, cancel := d.queue.callContext(d.queue.stop.calls, maxCallTime)
 	defer cancel()
 	n, err := d.count(ctx)
-	now := r.lock()
-	defer r.unlock()
+	now := d.queue.loop.lock()
+	defer d.queue.loop.unlock()
 	d.counting = false
 	switch {
 	case err != nil:
-		r.callFailed(err, d.retry.fail(began, now, 0), now)
+		d.queue.failed(err, d.retry.fail(began, now, 0), now)
 		return
 	case !d.exact:
 		d.retry = retry{until: began.add(countPoll)}
@@ -77,24 +83,16 @@ func (d *drainer) ask(r *run, period int, began instant) {
 }
 
 // seemsEmpty reports whether the latest count was zero.
-func (d *drainer) seemsEmpty() bool { return d != nil && d.zeroSince != 0 }
+func (d *drainer) seemsEmpty() bool { return d.zeroSince != 0 }
 
 // nothingLeft reports whether the run only waits for its receives to end.
 func (d *drainer) nothingLeft() bool {
 	return d.seemsEmpty() && (d.exact || d.empty && len(d.returning) == 0)
 }
 
-// currentPeriod returns the argument for foundNothing.
-func (d *drainer) currentPeriod() int {
-	if d == nil {
-		return 0
-	}
-	return d.period
-}
-
 // foundNothing notes an empty receive that began in the given period.
 func (d *drainer) foundNothing(period int, began instant) {
-	if d != nil && period == d.period {
+	if period == d.period {
 		d.empty = true
 		maps.DeleteFunc(d.returning, func(_ string, visible instant) bool { return visible <= began })
 	}
@@ -102,8 +100,8 @@ func (d *drainer) foundNothing(period int, began instant) {
 
 // track notes that the run has got a message or given it up. The message is back at the given
 // time, or never if the time is zero.
-func (d *drainer) track(l *lease, back instant) {
-	if d == nil {
+func (d *drainer) track(id string, back instant) {
+	if d.count == nil {
 		return
 	}
 	d.period++
@@ -112,8 +110,8 @@ func (d *drainer) track(l *lease, back instant) {
 	case d.exact:
 		d.retry = retry{}
 	case back == 0:
-		delete(d.returning, l.ID)
+		delete(d.returning, id)
 	default:
-		d.returning[l.ID] = back.add(time.Second) // SQS rounds up
+		d.returning[id] = back.add(time.Second) // SQS rounds up
 	}
 }

@@ -2,13 +2,13 @@ package pubsub
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"log/slog"
-	"strconv"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/text"
 )
 
 // Permanent returns an error that tells a [Consumer] that the message can never be handled.
@@ -51,135 +51,46 @@ type failure struct {
 	// The policy sets the rest.
 	reason string        // the text of err, valid in an attribute
 	after  time.Duration // how long a release hides the message
-	target Sender        // the dead-letter queue, or nil to release the message
+	target *target       // the dead-letter queue, or nil to release the message
 	final  bool          // after a release, the message would leave without another attempt
 	at     instant
 }
 
 // An outlook says which attempts a message has left.
 type outlook struct {
-	attempts int     // how many it can have; 0 if there is no known limit
-	last     bool    // this attempt is the last one
-	expires  instant // the end of its retention; zero if that is not known
-	target   Sender  // the dead-letter queue, or nil
+	attempts int            // how many it can have; 0 if there is no known limit
+	last     bool           // this attempt is the last one
+	expires  instant        // the end of its retention; zero if that is not known
+	target   *target        // the dead-letter queue, or nil
+	origin   *memsqs.Origin // lets a queue in process move the message, or nil
 }
 
-// A policy decides whether a failed message gets another attempt or becomes a dead letter.
-type policy struct {
-	run            *run
-	running        int // goroutines that may be asking a queue
-	source, target retentionCache
+// A target is a dead-letter queue.
+type target struct {
+	Sender
+	Description
 }
 
-// start calls ask while the state is not locked, and then apply while it is.
-func (p *policy) start(ask, apply func()) {
-	p.running++
-	p.run.pool.start(func() {
-		ask()
-		p.run.lock()
-		defer p.run.unlock()
-		p.running--
-		apply()
-	})
-}
-
-// inspect sets the outlook of l soon.
-func (p *policy) inspect(l *lease) {
-	l.inspecting = true
-	var o *outlook
-	p.start(func() { o = p.outlook(l) }, func() {
-		l.outlook = cmp.Or(l.outlook, o)
-		l.schedule()
-	})
-}
-
-// fail ends the attempt of l.
-func (p *policy) fail(l *lease, f *failure) {
-	l.enter(failed)
-	left := l.limit.sub(p.run.now)
-	var o *outlook
-	p.start(func() {
-		o = p.outlook(l)
-		p.decide(l, f, o, left)
-	}, func() {
-		l.failure, l.outlook = f, o
-		switch {
-		case l.state == over:
-		case f.target != nil:
-			l.deadLetterLater()
-		default:
-			l.releaseLater()
-		}
-	})
-}
-
-var (
-	defaultBackoff = Exponential(time.Second, 5*time.Minute)
-	errRetention   = errors.New("pubsub: the message would expire before its next attempt")
-)
-
-// decide completes f. The message can be hidden for at most longest. The state must not be locked.
-func (p *policy) decide(l *lease, f *failure, o *outlook, longest time.Duration) {
-	r := p.run
-	v, _ := errors.AsType[*verdict](f.err)
-	switch {
-	case f.stopped:
-		if !errors.Is(f.err, ErrStopped) {
-			f.err = fmt.Errorf("%w: %w", ErrStopped, f.err)
-		}
-	case v != nil && v.after != nil:
-		f.after = *v.after
-	case r.Backoff != nil:
-		f.after = r.Backoff(l.ReceiveCount)
-	default:
-		f.after = defaultBackoff(l.ReceiveCount)
+// newTarget returns nil for a nil queue of any type.
+func newTarget(q Sender) *target {
+	if d := Describe(q); !d.missing {
+		return &target{q, d}
 	}
-	f.at, f.after = r.clock(), max(0, min(f.after, longest))
-
-	permanent := v != nil && v.permanent && !f.stopped
-	// The next receive takes a moment, and SQS rounds the backoff up.
-	expires := o.expires != 0 && o.expires.sub(f.at) <= f.after+time.Second
-	if expires && !permanent && !o.last {
-		f.err = fmt.Errorf("%w: %w", errRetention, f.err)
-	}
-	f.reason, f.final = reasonOf(f.err), o.last || expires
-	switch {
-	case o.target != nil && (permanent || f.final):
-		f.target = o.target
-	case expires:
-		r.log(slog.LevelError, "the message will expire before its next attempt; set a dead-letter queue, a longer retention or a shorter backoff",
-			l, "error", f.err, "backoff", f.after, "expires_in", o.expires.sub(f.at))
-	case permanent:
-		r.log(slog.LevelWarn, "there is no dead-letter queue for a Permanent error", l)
-	}
+	return nil
 }
 
-// outlook asks the queue about a message. The state must not be locked.
-func (p *policy) outlook(l *lease) *outlook {
-	r := p.run
-	o := &outlook{target: r.deadLetterQueue(), attempts: r.MaxReceiveCount}
-	receives := l.ReceiveCount
-	if l.DeadLetterSource != "" { // receives in another queue do not count (rule 15.14)
-		if earlier, _ := strconv.Atoi(l.Attributes[DeadLetterReceiveCount].StringValue); 0 < earlier && earlier < receives {
-			receives -= earlier
+// reasonOf returns the text of an error as a value that an attribute can have.
+func reasonOf(err error) string {
+	const most = 1000
+	s := fmt.Sprint(err) // survives a method Error that panics
+	s = strings.Map(func(c rune) rune {
+		if text.IndexDisallowed(string(c)) >= 0 {
+			return utf8.RuneError
 		}
-	}
-	if q, ok := r.Queue.(memsqs.AnyQueue); ok {
-		if n, left, err := memsqs.Progress(q, l.ReceiptHandle); err == nil {
-			receives, o.expires = n, r.clock().add(left)
-		}
-		// The queue applies its own policy in any case, but gives no reason.
-		if cfg := q.Config(); cfg.DeadLetterQueue != nil && (o.attempts == 0 || cfg.MaxReceiveCount < o.attempts) {
-			if o.attempts = cfg.MaxReceiveCount; o.target == nil || receives >= o.attempts {
-				o.target = cfg.DeadLetterQueue
-			}
-		}
-	} else if restarted := l.DeadLetterSource != "" && l.SequenceNumber != ""; !restarted && !l.SentAt.IsZero() { // rule 15.6
-		// A message that seems to have come after its retention shows that the clocks differ.
-		if d := p.source.get(r, r.Queue); d > 0 && time.Since(l.SentAt)-r.clock().sub(l.received) < d+time.Minute {
-			o.expires = r.clock().add(d - time.Since(l.SentAt))
-		}
-	}
-	o.last = o.attempts > 0 && receives >= o.attempts
-	return o
+		return c
+	}, s[:min(len(s), most+utf8.UTFMax)])
+	return cmp.Or(cut(s, most), "unknown")
 }
+
+// cut returns the whole characters in the first n bytes of s.
+func cut(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }

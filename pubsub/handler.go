@@ -8,35 +8,45 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"github.com/memsqs/memsqs"
 )
 
 // handlers starts a handler for each message, and passes its result on.
 //
 // A message that cannot start keeps its lease and waits. Giving it back would use up a receive.
 type handlers struct {
-	run     *run
-	most    int // never changes
-	busy    int
-	waiting []*lease
-	lastEnd instant // of an attempt
+	loop     *loop
+	leases   *leases
+	handler  func(context.Context, memsqs.Message) error
+	most     int
+	rate     Rate
+	throttle *throttle
+	owners   map[string]*lease // whose handlers run, in all runs, by lease.key
 
+	busy    int
+	claimed int           // the run's part of throttle.claimed
 	typical time.Duration // how long handlers take
 	warnAge time.Duration // warn of a handler that has run for so long
 	watchAt instant       // when to look for one
 }
 
-// key returns what only one handler of a Consumer can have at a time.
-func (l *lease) key() string {
-	if l.GroupID != "" && (l.run.receiver.fifo || l.SequenceNumber != "") {
-		return l.GroupID
+// free returns how many more messages the handlers can take.
+func (h *handlers) free() int { return h.most - h.busy - h.leases.count[waiting] }
+
+// claim keeps other runs from using the Rate for the waiting messages and for those asked for.
+func (h *handlers) claim(asked int) {
+	if h.rate.Messages > 0 {
+		n := asked + h.leases.count[waiting] + min(h.free(), 0)
+		h.throttle.claimed, h.claimed = h.throttle.claimed+n-h.claimed, n
 	}
-	return l.ID
 }
 
 func (h *handlers) advance(now instant) (next instant) {
-	if len(h.waiting) > 0 {
+	if len(h.leases.ready) > 0 {
 		next = h.startWaiting(now)
 	}
+	h.loop.shares = h.rate.Messages > 0 || len(h.leases.ready) > 0
 	if h.busy == 0 {
 		return next
 	}
@@ -48,16 +58,17 @@ func (h *handlers) advance(now instant) (next instant) {
 
 // startWaiting starts the handlers that can start, and returns when the throttle allows more.
 func (h *handlers) startWaiting(now instant) (next instant) {
-	r := h.run
-	h.waiting = slices.DeleteFunc(h.waiting, func(l *lease) bool {
-		if l.state != waiting {
+	h.leases.ready = slices.DeleteFunc(h.leases.ready, func(l *lease) bool {
+		if l.state != waiting && l.state != blocked {
 			return true
 		}
-		if owner := r.owners[l.key()]; owner != nil {
+		if owner := h.owners[l.key()]; owner != l.owner {
 			l.follow(owner)
-			return true
 		}
-		allowed, more := r.throttle.allowance(r.Rate, now)
+		if l.state == blocked {
+			return false
+		}
+		allowed, more := h.throttle.allowance(h.rate, now)
 		if h.busy == h.most || allowed <= 0 && !l.urgent {
 			next = more
 			return false
@@ -68,46 +79,32 @@ func (h *handlers) startWaiting(now instant) (next instant) {
 	return next
 }
 
-// follow makes l wait until the handler of owner has returned.
-func (l *lease) follow(owner *lease) {
-	owner.followers = append(slices.DeleteFunc(owner.followers, func(f *lease) bool { return f.state != blocked }), l)
-	l.owner, l.timeoutAt, l.overdue = owner, 0, false
-	if l.ID == owner.ID && owner.state != collecting {
-		l.timeoutAt = owner.timeoutAt // after that, other receivers get their chance
-	}
-	if l.ID == owner.ID {
-		l.lateEnd = owner.lateEnd // or each duplicate would prolong a stop
-	}
-	l.enter(blocked)
-}
-
 func (h *handlers) start(l *lease, now instant) {
-	r := h.run
 	h.busy++
-	if r.owners == nil {
-		r.owners = make(map[string]*lease)
-	}
 	if key := l.key(); key != "" { // a user's own queue may have no ids
-		r.owners[key] = l
+		h.owners[key] = l
 	}
-	r.throttle.started(r.Rate, now)
-	l.startClock(now)
-	r.pool.start(func() { h.handle(l) })
+	h.throttle.started(h.rate, now)
+	l.start(now)
+	h.loop.pool.start(func() { h.handle(l) })
 }
 
 var errExit = errors.New("pubsub: the handler has ended its goroutine")
 
 // handle calls the handler. The state must not be locked.
 func (h *handlers) handle(l *lease) {
-	r, began := h.run, l.began
+	r, began, m := h.loop.report, l.began, *l.Message
 	err := errExit
 	var f *failure
 	// Both run even if the handler or a hook calls runtime.Goexit.
 	defer func() {
 		l.cancel(nil)
-		now := r.lock()
-		defer r.unlock()
-		h.returned(l, f, now)
+		now := h.loop.lock()
+		defer h.loop.unlock()
+		h.busy--
+		h.typical += (now.sub(l.began) - h.typical) / 16
+		delete(h.owners, l.key())
+		l.finish(f, now)
 	}()
 	defer func() {
 		if v := recover(); v != nil {
@@ -117,19 +114,25 @@ func (h *handlers) handle(l *lease) {
 			err = unwrappable(err)
 			f = &failure{err: err, stopped: errors.Is(context.Cause(l.ctx), ErrStopped)}
 			if p, ok := errors.AsType[*PanicError](err); ok {
-				r.log(slog.LevelError, "handler panicked", l, "panic", p.Value, "stack", string(p.Stack))
+				r.log(slog.LevelError, "handler panicked", l.Message, "panic", p.Value, "stack", string(p.Stack))
 			} else {
-				r.log(slog.LevelWarn, "handler failed", l, "error", err)
+				r.log(slog.LevelWarn, "handler failed", l.Message, "error", err)
 			}
-			if r.Hooks.Failed != nil {
-				r.Hooks.Failed(*l.Message, err, r.clock().sub(began))
+			if r.Failed != nil {
+				r.Failed(m, err, h.loop.clock.read().sub(began))
 			}
 		}
-		if r.Hooks.Handled != nil {
-			r.Hooks.Handled(*l.Message, err, r.clock().sub(began))
+		if r.Handled != nil {
+			r.Handled(m, err, h.loop.clock.read().sub(began))
 		}
 	}()
-	err = r.Handler(l.ctx, *l.Message)
+	a := &attempt{Context: l.ctx, lease: l, loop: h.loop, handlers: h.most}
+	if d := h.leases.timeout; d > 0 {
+		var release func()
+		a.Context, a.timeout, release = withTimeout(l.ctx, l.ctx, d)
+		defer release()
+	}
+	err = h.handler(a, m)
 }
 
 // unwrappable returns err, or the panic of package errors if err has a nil pointer at some depth.
@@ -143,37 +146,14 @@ func unwrappable(err error) (safe error) {
 	return err
 }
 
-// returned notes that a handler has returned. f is nil if it has succeeded.
-func (h *handlers) returned(l *lease, f *failure, now instant) {
-	r := h.run
-	h.busy--
-	h.lastEnd = now
-	h.typical += (now.sub(l.began) - h.typical) / 16
-	delete(r.owners, l.key())
-	for _, next := range l.followers {
-		if next.state == blocked {
-			next.owner = nil
-			next.enter(waiting)
-			next.run.handlers.waiting = append(next.run.handlers.waiting, next)
-		}
-	}
-	switch {
-	case l.state != handling && l.state != collecting: // the result comes too late
-	case f == nil:
-		l.deleteLater()
-	default:
-		r.policy.fail(l, f)
-	}
-}
-
 // watch warns of a handler that runs far longer than others, less and less often.
 func (h *handlers) watch(now instant) {
-	r := h.run
+	r := h.loop.report
 	h.watchAt = now.add(time.Minute)
 	var oldest *lease
 	var age time.Duration
-	for _, l := range r.owners {
-		if l.run == r && l.state != collecting && now.sub(l.began) > age {
+	for _, l := range h.owners {
+		if l.set == h.leases && l.state != collecting && now.sub(l.began) > age {
 			oldest, age = l, now.sub(l.began)
 		}
 	}
@@ -182,8 +162,8 @@ func (h *handlers) watch(now instant) {
 		h.warnAge = time.Minute
 	case age >= h.warnAge:
 		h.warnAge = 2 * age
-		r.report(func() {
-			r.log(slog.LevelWarn, "handler runs far longer than others", oldest, "age", age, "busy", busy, "of", h.most)
+		r.later(func() {
+			r.log(slog.LevelWarn, "handler runs far longer than others", oldest.Message, "age", age, "busy", busy, "of", h.most)
 		})
 	}
 }

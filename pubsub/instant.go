@@ -9,23 +9,16 @@ import (
 // times for each message, and BenchmarkConsumer shows the cost of time.Time.
 type instant int64
 
-// origin is the instant of Consumer.epoch. It keeps real instants far from zero.
+// origin is the instant of a clock's epoch. It keeps real instants far from zero.
 const origin = instant(100 * 365 * 24 * time.Hour)
 
-// readClock sets and returns c.now, even before the first run. c.mu must be held.
-func (c *Consumer) readClock() instant {
-	if c.epoch.IsZero() {
-		c.epoch = time.Now()
-	}
-	c.now = c.clock()
-	return c.now
-}
+// A clock tells instants. It needs no lock.
+type clock struct{ epoch time.Time }
 
-// clock returns the current instant. c.mu need not be held.
-func (c *Consumer) clock() instant { return origin.add(time.Since(c.epoch)) }
+func (c *clock) read() instant { return origin.add(time.Since(c.epoch)) }
 
 // instantOf converts a result of time.Now.
-func (c *Consumer) instantOf(t time.Time) instant { return origin.add(t.Sub(c.epoch)) }
+func (c *clock) instantOf(t time.Time) instant { return origin.add(t.Sub(c.epoch)) }
 
 // add does not overflow, because users write math.MaxInt64 for "forever".
 func (t instant) add(d time.Duration) instant { return t + min(instant(d), math.MaxInt64-max(t, 0)) }

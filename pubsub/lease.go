@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,13 +12,27 @@ import (
 	"github.com/memsqs/memsqs"
 )
 
+// Reasons why the context of a handler is done. Use [context.Cause] to get them.
+var (
+	// ErrLeaseLost means that the message no longer belongs to the handler. Its visibility timeout has
+	// ended, and another receiver may have it. Or it has been deleted. The result of the handler has
+	// no effect.
+	ErrLeaseLost = errors.New("pubsub: another receiver may have the message")
+
+	// ErrStopped means that Run stops, and that the Grace of the [Consumer] is over. If the handler
+	// returns an error, the message becomes visible at once, unless it has no attempt left.
+	ErrStopped = errors.New("pubsub: the consumer stops")
+)
+
 // A lease is a received message. Until the deadline, no other receiver can get it.
 //
-// The method next has all deadlines of a message. Call schedule or enter after changing a field.
+// Only this file changes a lease. The method next has all its deadlines. Call schedule or enter
+// after changing a field.
 type lease struct {
 	*memsqs.Message
-	run *run
-	attempt
+	set    *leases
+	ctx    context.Context // ends with the lease, the Grace or the handler
+	cancel context.CancelCauseFunc
 
 	received instant
 	deadline instant
@@ -26,11 +41,19 @@ type lease struct {
 	outlook  *outlook      // nil until it is needed
 	failure  *failure      // nil until the attempt has failed
 
+	began     instant       // when the handler began, or went on after collecting
+	timeoutAt instant       // zero without a HandlerTimeout
+	timeLeft  time.Duration // of the HandlerTimeout, at began
+	lateEnd   instant       // replaces the end of the Grace if the handler began after it
+	hurried   chan struct{} // closed when the lease is urgent; nil until a Batch needs it
+	owner     *lease        // while blocked: whose handler still runs
+
 	due   instant // of the next event
 	index int     // in leases.list
 	event event
 
 	state      state
+	overdue    bool // timeoutAt has passed
 	changing   bool // waits for a change of its visibility timeout, or for the answer
 	settling   bool // the answer to a call decides about the message, even after the deadline
 	inspecting bool // the outlook has been asked for
@@ -64,28 +87,84 @@ const (
 	expire
 )
 
-// newLease returns the lease of a message that has just arrived, at wall on the queue's clock. The
-// state need not be locked.
-func (r *run) newLease(m *memsqs.Message, c *receiveCall, now instant, wall time.Time) *lease {
-	l := &lease{Message: m, run: r, received: now, length: c.timeout}
-	l.attempt.init(l)
-	// The lease began during the receive. InvisibleUntil says when, unless wall is wrong.
-	hidden := min(max(m.InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
-	l.deadline = now.add(hidden)
-	l.limit = l.deadline.add(r.leases.longest - c.timeout - min(c.began.sub(c.first), attemptMemory))
+// leases has the leases of a run that are not over. It makes no call and starts no goroutine: a
+// lease that needs something joins a line, from which another part takes it.
+type leases struct {
+	stop    *stopper
+	report  *reporter
+	track   func(id string, back instant) // called when a lease begins or ends; see end
+	fifo    bool
+	timeout time.Duration // the HandlerTimeout
+	longest time.Duration // how long a message can be hidden after its receive
+
+	length   time.Duration // the visibility timeout for receives and renewals
+	list     []*lease
+	count    [over + 1]int // by state
+	due      instant       // no event is earlier
+	lastEnd  instant       // of an attempt
+	stopping bool          // the events allow for the stop
+
+	ready, deletes, changes, deadLetters line
+	questions                            []question
+}
+
+// A line has the leases that wait for the same thing. Some of them may be over.
+type line []*lease
+
+// A question asks the policy for the outlook of a lease, and to complete the failure, if any.
+type question struct {
+	lease   *lease
+	failure *failure
+}
+
+// newLease returns the lease of a message that is hidden for the time left, out of length. Earlier
+// tries of its receive have spent some of its 12 hours. The state need not be locked.
+func (s *leases) newLease(m *memsqs.Message, now instant, length, left, spent time.Duration) *lease {
+	l := &lease{Message: m, set: s, received: now, length: length, deadline: now.add(left), timeLeft: s.timeout}
+	l.limit = l.deadline.add(s.longest - length - spent)
+	l.ctx, l.cancel = context.WithCancelCause(s.report.ctx)
 	return l
 }
 
-// begin adds a new lease to its run.
-func (l *lease) begin() {
-	r := l.run
-	r.leases.add(l)
+// add makes a new lease wait for a handler.
+func (s *leases) add(l *lease) {
+	l.index, s.list, s.ready = len(s.list), append(s.list, l), append(s.ready, l)
+	s.count[waiting]++
+	s.track(l.ID, 0)
 	l.schedule()
-	r.drain.track(l, 0)
-	r.handlers.waiting = append(r.handlers.waiting, l)
-	if r.stop.err != nil {
-		l.lose(r.stop.err)
+}
+
+// callTime returns how long a call can take, so that a lease leaves time for a second try.
+func (s *leases) callTime() time.Duration { return min(max(s.length/3, minCallTime), maxCallTime) }
+
+func (s *leases) loseAll(why error, now instant) {
+	for len(s.list) > 0 {
+		s.list[0].lose(why, now)
 	}
+}
+
+// advance fires the events that are due. Most leases end before their first event, so a look at
+// all of them now and then costs less than a heap.
+func (s *leases) advance(now instant) instant {
+	if s.stop.err != nil {
+		s.loseAll(s.stop.err, now)
+	} else if s.stop.begun && !s.stopping {
+		s.stopping = true
+		for _, l := range s.list {
+			l.schedule()
+		}
+	}
+	for s.due != 0 && s.due <= now {
+		s.due = 0
+		for _, l := range slices.Backward(s.list) { // fire can remove l
+			if l.due != 0 && l.due <= now {
+				l.fire(now)
+			} else {
+				s.due = earliest(s.due, l.due)
+			}
+		}
+	}
+	return s.due
 }
 
 // next returns the next event and its time, which is zero if there is none.
@@ -95,7 +174,7 @@ func (l *lease) next() (due instant, next event) {
 			due, next = t, e
 		}
 	}
-	stop := &l.run.stop
+	stop := l.set.stop
 	if stop.begun && !l.urgent && (l.state == waiting || l.hurried != nil) { // it can be in several batches
 		at(stop.began, hurry)
 	}
@@ -106,7 +185,7 @@ func (l *lease) next() (due instant, next event) {
 		case l.outlook != nil:
 			// Leave the handler its time before the lease or the message ends.
 			end := earliest(l.limit, l.outlook.expires)
-			at(end.add(-min(end.sub(l.received)/2, max(l.run.HandlerTimeout, 10*time.Minute))), hurry)
+			at(end.add(-min(end.sub(l.received)/2, max(l.set.timeout, 10*time.Minute))), hurry)
 		case !l.inspecting:
 			at(l.received.add(time.Second), inspect)
 		}
@@ -116,7 +195,7 @@ func (l *lease) next() (due instant, next event) {
 			end = l.limit
 			at(l.timeoutAt, timeOut)
 		}
-		if stop.begun && l.state == handling && l.ctx.Err() == nil {
+		if stop.begun && l.state == handling && !l.overdue && l.ctx.Err() == nil {
 			at(max(stop.graceEnd, l.lateEnd), interrupt)
 		}
 		switch margin := min(l.length/3, minCallTime); {
@@ -146,48 +225,67 @@ func (l *lease) abandoned() bool {
 	return l.overdue && (l.state == handling || l.state == blocked) || l.deadline >= l.limit
 }
 
+// key returns what only one handler of a Consumer can have at a time.
+func (l *lease) key() string {
+	if l.GroupID != "" && (l.set.fifo || l.SequenceNumber != "") {
+		return l.GroupID
+	}
+	return l.ID
+}
+
+// stalled reports whether l waits for a handler that ignores its context.
+func (l *lease) stalled() bool {
+	return l.state == blocked && (l.owner.overdue || l.owner.ctx.Err() != nil)
+}
+
 var (
 	errExpired  = errors.New("its visibility timeout has ended")
 	errNoReturn = errors.New("a handler has not returned in time")
+	errTryAgain = errors.New("a call has failed, but not because of this message")
 )
 
 // fire makes the next event happen.
 func (l *lease) fire(now instant) {
-	r := l.run
+	s := l.set
 	switch l.event {
 	case timeOut:
 		l.overdue = true
-		if l.state == handling {
-			l.parent.expire()
-		}
 	case interrupt:
 		l.cancel(ErrStopped)
 	case inspect:
-		r.policy.inspect(l)
+		l.inspecting, s.questions = true, append(s.questions, question{lease: l})
 	case hurry:
-		l.urgent = true
-		if l.hurried != nil {
+		if l.urgent = true; l.hurried != nil {
 			close(l.hurried)
 		}
 	case giveUp:
-		err := fmt.Errorf("%w: %w", ErrLeaseLost, errNoReturn)
-		l.cancel(err)
-		r.handlers.lastEnd = now
-		r.policy.fail(l, &failure{err: errNoReturn})
+		l.cancel(fmt.Errorf("%w: %w", ErrLeaseLost, errNoReturn))
+		l.finish(&failure{err: errNoReturn}, now)
 	case renew:
-		for _, other := range r.leases.list { // leases that are due soon share the call
+		for _, other := range s.list { // leases that are due soon share the call
 			if at := other.renewAt(); at != 0 && at.sub(now) <= other.length/6 {
 				other.changeLater()
 			}
 		}
 	case expire:
-		l.lose(errExpired)
+		l.lose(errExpired, now)
 	}
 	l.schedule()
 }
 
-func (l *lease) enter(s state) {
-	l.state = s
+// enter changes the state, and joins the line for the call that the state needs.
+func (l *lease) enter(next state) {
+	s := l.set
+	s.count[l.state]--
+	s.count[next]++
+	switch l.state, l.settling = next, next == deleting; next {
+	case deleting:
+		s.deletes = append(s.deletes, l)
+	case deadLettering:
+		s.deadLetters = append(s.deadLetters, l)
+	case releasing:
+		l.changeLater()
+	}
 	l.schedule()
 }
 
@@ -195,88 +293,187 @@ func (l *lease) enter(s state) {
 func (l *lease) schedule() {
 	if l.state != over {
 		l.due, l.event = l.next()
-		l.run.leases.due = earliest(l.run.leases.due, l.due)
+		l.set.due = earliest(l.set.due, l.due)
 	}
 }
 
-// end removes the lease from its run. The message is back in the queue at the given time, or never
-// if the time is zero.
+// follow makes l wait until the handler of owner has returned. A nil owner ends that wait.
+func (l *lease) follow(owner *lease) {
+	if l.owner, l.timeoutAt, l.overdue = owner, 0, false; owner == nil {
+		l.enter(waiting)
+		return
+	}
+	if l.ID == owner.ID {
+		l.lateEnd = owner.lateEnd // or each duplicate would prolong a stop
+		if owner.state != collecting {
+			l.timeoutAt = owner.timeoutAt // after that, other receivers get their chance
+		}
+	}
+	l.enter(blocked)
+}
+
+// start starts the times of the handler, or lets them go on after collect.
+func (l *lease) start(now instant) {
+	if l.began = now; l.set.timeout > 0 {
+		l.timeoutAt = now.add(l.timeLeft)
+	}
+	if stop := l.set.stop; stop.begun && now >= stop.graceEnd && l.lateEnd == 0 {
+		l.lateEnd = now.add(lateGrace)
+	}
+	l.enter(handling)
+}
+
+// collect stops the times of the handler while the message waits in a Batch, if it can wait.
+func (l *lease) collect(now instant) {
+	if l.hurried == nil {
+		if l.hurried = make(chan struct{}); l.urgent {
+			close(l.hurried)
+		}
+	}
+	if !l.urgent && !l.overdue && l.state == handling && l.ctx.Err() == nil {
+		l.timeLeft -= now.sub(l.began)
+		l.enter(collecting)
+	}
+}
+
+// finish ends the attempt. f is nil if the handler has succeeded.
+func (l *lease) finish(f *failure, now instant) {
+	switch l.set.lastEnd = now; {
+	case l.state > handling: // the result comes too late
+	case f == nil:
+		l.enter(deleting)
+	default:
+		l.set.questions = append(l.set.questions, question{l, f})
+		l.enter(failed)
+	}
+}
+
+// answered applies the answer to a question.
+func (l *lease) answered(o *outlook, f *failure) {
+	if f == nil || l.state == over {
+		l.outlook = cmp.Or(l.outlook, o)
+		l.schedule()
+	} else if l.outlook, l.failure = o, f; f.target != nil {
+		l.enter(deadLettering)
+	} else {
+		l.enter(releasing)
+	}
+}
+
+// setSettling says whether a call is under way whose answer decides about the message.
+func (l *lease) setSettling(settling bool) {
+	if l.settling != settling {
+		l.settling = settling
+		l.schedule()
+	}
+}
+
+// deleted applies the answer to a delete.
+func (l *lease) deleted(err error, now instant) {
+	switch r := l.set.report; {
+	case l.state == over:
+	case err == nil:
+		if l.end(0); r.Deleted != nil {
+			r.later(func() { r.Deleted(*l.Message) })
+		}
+	case err == errTryAgain:
+		l.enter(deleting)
+		l.setSettling(false)
+	default:
+		l.lose(err, now)
+	}
+}
+
+// copied applies the answer of the dead-letter queue to a copy of the message.
+func (l *lease) copied(err error) {
+	switch err {
+	case nil:
+		l.enter(deleting)
+	case errTryAgain:
+		l.enter(deadLettering)
+	default:
+		l.enter(releasing)
+	}
+}
+
+// changeLater renews the lease or releases the message. If a change is under way, its answer leads
+// to the next one. Otherwise a renewal could reach the queue after the release.
+func (l *lease) changeLater() {
+	if !l.changing {
+		l.changing, l.set.changes = true, append(l.set.changes, l)
+	}
+	l.schedule()
+}
+
+// change returns the renewal or the release, for a call that begins now.
+func (l *lease) change(now instant) memsqs.VisibilityChange {
+	c := memsqs.VisibilityChange{ReceiptHandle: l.ReceiptHandle, Timeout: l.set.length}
+	if l.state == releasing {
+		c.Timeout, c.Failure = l.failure.after, memsqs.Failure{Error: l.failure.reason, MaxAttempts: l.outlook.attempts}
+		l.setSettling(true)
+	}
+	c.Timeout = max(0, min(c.Timeout, l.limit.sub(now)))
+	return c
+}
+
+// changed applies the answer to a change.
+func (l *lease) changed(c memsqs.VisibilityChange, err error, began, now instant) {
+	r, end := l.set.report, began.add(c.Timeout)
+	l.changing = false
+	switch {
+	case l.state == over:
+	case err == nil && c.Failure != (memsqs.Failure{}):
+		l.end(now.add(c.Timeout))
+		if r.Released != nil {
+			r.later(func() { r.Released(*l.Message, c.Timeout) })
+		}
+	case err == nil:
+		l.deadline, l.length = end, max(l.length, c.Timeout)
+	case err == errTryAgain:
+		l.deadline = earliest(l.deadline, end) // the change may have taken effect
+	case l.state == deleting || l.state == deadLettering:
+		l.limit = l.deadline // our own call may have removed the message
+	default:
+		l.lose(err, now)
+	}
+	if l.state == releasing {
+		l.enter(releasing)
+	} else if err == errTryAgain && l.state != over && !l.abandoned() {
+		l.changeLater()
+	}
+	l.schedule()
+}
+
+// end ends the lease. The message is back in the queue at the given time, or never if that is zero.
 func (l *lease) end(back instant) {
-	l.state = over
-	l.run.leases.remove(l)
-	l.run.drain.track(l, back)
+	l.enter(over)
+	s, n := l.set, len(l.set.list)-1
+	last := s.list[n]
+	s.list[l.index], last.index = last, l.index
+	s.list[n], s.list = nil, s.list[:n]
+	s.track(l.ID, back)
 }
 
 // lose gives up a message that another receiver may have.
-func (l *lease) lose(why error) {
-	r := l.run
-	ranOut := r.now >= l.deadline
-	if ranOut && !l.abandoned() && l.state != releasing && l.length < 10*time.Second {
+func (l *lease) lose(why error, now instant) {
+	s, r := l.set, l.set.report
+	if now >= l.deadline && !l.abandoned() && l.state != releasing && l.length < 10*time.Second {
 		// The timeout may be too short for a queue that answers so slowly.
-		r.leases.length = max(r.leases.length, min(2*l.length, r.leases.longest))
+		s.length = max(s.length, min(2*l.length, s.longest))
 	}
-	level := slog.LevelWarn
+	level, back := slog.LevelWarn, l.deadline
 	if l.state == deadLettering {
 		level = slog.LevelError
-	}
-	back := l.deadline
-	if l.state == releasing && why == errExpired { // nobody knows whether the release has taken effect
-		back = r.now.add(max(l.length, l.failure.after))
+	} else if l.state == releasing && why == errExpired { // nobody knows whether the release has taken effect
+		back = now.add(max(l.length, l.failure.after))
 	}
 	l.end(back)
 	err := fmt.Errorf("%w: %w", ErrLeaseLost, why)
 	l.cancel(err)
-	r.report(func() {
-		r.log(level, "lease lost", l, "error", err)
-		if r.Hooks.LeaseLost != nil {
-			r.Hooks.LeaseLost(*l.Message, err)
+	r.later(func() {
+		r.log(level, "lease lost", l.Message, "error", err)
+		if r.LeaseLost != nil {
+			r.LeaseLost(*l.Message, err)
 		}
 	})
-}
-
-// leases has the leases of a run that are not over.
-type leases struct {
-	list    []*lease
-	due     instant       // no event is earlier
-	length  time.Duration // the visibility timeout for receives and renewals
-	longest time.Duration // how long a message can be hidden after its receive; never changes
-}
-
-func (s *leases) init(c *Consumer) {
-	s.longest = min(cmp.Or(c.MaxVisibility, maxVisibility), maxVisibility-10*time.Second) // calls take time
-	s.length = cmp.Or(c.VisibilityTimeout, min(30*time.Second, s.longest))
-}
-
-func (s *leases) add(l *lease) {
-	l.index, s.list = len(s.list), append(s.list, l)
-}
-
-func (s *leases) remove(l *lease) {
-	n := len(s.list) - 1
-	last := s.list[n]
-	s.list[l.index], last.index = last, l.index
-	s.list[n], s.list = nil, s.list[:n]
-}
-
-// loseAll gives up all messages.
-func (s *leases) loseAll(why error) {
-	for len(s.list) > 0 {
-		s.list[0].lose(why)
-	}
-}
-
-// advance fires the events that are due. Most leases end before their first event, so a look at
-// all of them now and then costs less than a heap.
-func (s *leases) advance(now instant) instant {
-	for s.due != 0 && s.due <= now {
-		s.due = 0
-		for _, l := range slices.Backward(s.list) { // fire can remove l
-			if l.due != 0 && l.due <= now {
-				l.fire(now)
-			} else {
-				s.due = earliest(s.due, l.due)
-			}
-		}
-	}
-	return s.due
 }

@@ -29,17 +29,18 @@ import (
 // receive, for example because it is closed, this is the last error.
 func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, error] {
 	return func(yield func(memsqs.Message, error) bool) {
+		d := Describe(queue)
 		switch {
 		case ctx == nil:
 			yield(memsqs.Message{}, refuse(memsqs.ErrInvalidParameterValue, "the context is nil"))
 			return
-		case queue == nil:
+		case d.missing:
 			yield(memsqs.Message{}, refuse(memsqs.ErrMissingParameter, "there is no queue: it is nil"))
 			return
 		}
 		for failures := 0; ctx.Err() == nil; {
 			began := time.Now()
-			callCtx, cancel := callContext(ctx, queue, maxWaitTime+maxCallTime)
+			callCtx, cancel := d.callContext(ctx, maxWaitTime+maxCallTime)
 			msgs, err := queue.Receive(callCtx, memsqs.ReceiveInput{MaxMessages: 1, WaitTime: new(maxWaitTime)})
 			cancel()
 			for _, m := range msgs {
@@ -51,7 +52,7 @@ func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, err
 			case ctx.Err() != nil:
 			case err != nil:
 				failures++
-				if !yield(memsqs.Message{}, err) || isClosed(queue, err) || isRefusal(err) {
+				if v := d.Judge(err); !yield(memsqs.Message{}, err) || v == QueueGone || v == BadMessage {
 					return
 				}
 				sleep(ctx, queueBackoff(failures))

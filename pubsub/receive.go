@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,12 +13,15 @@ import (
 // MaxReceiveCount. So the receiver asks only for messages that handlers can take at once, and does
 // not leave a receive that the queue may still answer, except at a stop.
 type receiver struct {
-	run    *run
-	fifo   bool
-	direct bool         // see isDirect
-	clock  memsqs.Clock // of a queue in process, or nil
-	ctx    context.Context
-	cancel context.CancelFunc
+	queue    *source
+	leases   *leases
+	handlers *handlers
+	drain    *drainer
+	maxSize  int
+	maxWait  time.Duration
+	clock    memsqs.Clock // of a queue in process, or nil
+	ctx      context.Context
+	cancel   context.CancelFunc
 
 	running    int            // calls under way
 	most       int            // of running; grows while the queue has messages
@@ -59,24 +61,20 @@ const (
 	maxUnsettled = 1000
 )
 
-func (v *receiver) init(r *run) {
+func (v *receiver) init() {
 	// The size is 1 until a message shows that the queue is not FIFO.
-	*v = receiver{run: r, fifo: isFIFO(r.Queue), direct: isDirect(r.Queue), most: 1, size: 1}
-	if q, ok := r.Queue.(memsqs.AnyQueue); ok {
-		v.clock = q.Config().Clock
-	}
-	v.ctx, v.cancel = context.WithCancel(r.stop.calls)
+	v.most, v.size, v.clock = 1, 1, v.queue.Config().Clock
+	v.ctx, v.cancel = context.WithCancel(v.queue.stop.calls)
 }
 
 func (v *receiver) advance(now instant) (next instant) {
-	r := v.run
 	switch {
-	case r.stop.begun:
-		next = r.stop.began.add(answerTime)
+	case v.queue.stop.begun:
+		next = v.queue.stop.began.add(answerTime)
 		if len(v.unanswered) == 0 {
 			next = earliest(next, v.lastBegan.add(answerTime))
 		}
-		if isInProcess(r.Queue) && len(v.unanswered) == 0 || r.stop.err != nil || now >= next {
+		if v.queue.embedded && len(v.unanswered) == 0 || v.queue.stop.err != nil || now >= next {
 			v.cancel()
 			for _, c := range v.unanswered {
 				v.asked -= c.most
@@ -84,7 +82,7 @@ func (v *receiver) advance(now instant) (next instant) {
 			v.unanswered = nil
 			return 0
 		}
-	case (r.throttle.paused(now) || r.drain.nothingLeft()) && isInProcess(r.Queue):
+	case (v.handlers.throttle.paused(now) || v.drain.nothingLeft()) && v.queue.embedded:
 		// SQS would go on with a cancelled poll. There, the poll's messages wait for their handlers.
 		v.cancel()
 	}
@@ -93,7 +91,7 @@ func (v *receiver) advance(now instant) (next instant) {
 		if c == nil {
 			return earliest(next, at)
 		}
-		r.pool.start(func() {
+		v.queue.loop.pool.start(func() {
 			for c := c; c != nil; c = v.receive(c) {
 			}
 		})
@@ -103,12 +101,12 @@ func (v *receiver) advance(now instant) (next instant) {
 // next returns the receive to make now, and counts it as running. If there is none, it returns
 // when to ask again.
 func (v *receiver) next(now instant) (*receiveCall, instant) {
-	r := v.run
+	v.handlers.claim(v.asked)
 	var c *receiveCall
 	switch {
 	case now < v.retry.until:
 		return nil, v.retry.until
-	case r.stop.begun && (len(v.unanswered) == 0 || v.ctx.Err() != nil):
+	case v.queue.stop.begun && (len(v.unanswered) == 0 || v.ctx.Err() != nil):
 		return nil, 0
 	case len(v.unanswered) > 0:
 		c, v.unanswered = v.unanswered[0], v.unanswered[1:]
@@ -118,19 +116,19 @@ func (v *receiver) next(now instant) (*receiveCall, instant) {
 		if n <= 0 {
 			return nil, more
 		}
-		c = &receiveCall{most: n, timeout: r.leases.length, wait: v.waitTime(), first: now, patience: maxCallTime}
-		if v.fifo && !v.direct {
+		c = &receiveCall{most: n, timeout: v.leases.length, wait: v.waitTime(), first: now, patience: maxCallTime}
+		if v.queue.FIFO && !v.queue.direct {
 			c.attemptID = rand.Text()
 			c.patience = min(max(c.timeout/6, minCallTime), maxCallTime) // leave time for a repetition
 		}
 		v.asked += n
 	}
 	if v.ctx.Err() != nil { // after a pause
-		v.ctx, v.cancel = context.WithCancel(r.stop.calls)
+		v.ctx, v.cancel = context.WithCancel(v.queue.stop.calls)
 	}
-	c.ctx, c.began, c.period = v.ctx, now, r.drain.currentPeriod()
-	if c.repeated && isInProcess(r.Queue) {
-		c.ctx = r.stop.calls // it does not wait, so a pause need not cancel it
+	c.ctx, c.began, c.period = v.ctx, now, v.drain.period
+	if c.repeated && v.queue.embedded {
+		c.ctx = v.queue.stop.calls // it does not wait, so a pause need not cancel it
 	}
 	v.running++
 	v.lastBegan = now
@@ -139,33 +137,28 @@ func (v *receiver) next(now instant) (*receiveCall, instant) {
 
 // room returns how many messages a new receive can ask for, and when time alone changes that.
 func (v *receiver) room(now instant) (n int, more instant) {
-	r, h := v.run, &v.run.handlers
-	n = min(v.size, h.most-h.busy-len(h.waiting)-v.asked)
+	h := v.handlers
+	n = min(v.size, h.free()-v.asked)
 	switch {
-	case n <= 0, r.drain.nothingLeft(),
+	case n <= 0, v.drain.nothingLeft(),
 		v.running > 0 && (n < v.size || v.running >= v.most),
-		len(r.deletes.queue) > h.most, // do not receive what cannot be deleted
-		r.policy.running+len(r.deadLetters.queue) > maxUnsettled:
+		len(v.leases.deletes) > h.most, // do not receive what cannot be deleted
+		v.leases.count[failed]+len(v.leases.deadLetters) > maxUnsettled:
 		return 0, 0
 	}
-	allowed, more := r.throttle.allowance(r.Rate, now)
-	if r.Rate.Messages > 0 {
-		for _, run := range r.runs {
-			allowed -= run.receiver.asked + min(len(run.handlers.waiting), run.handlers.most-run.handlers.busy)
-		}
-	}
-	if v.running == 0 && r.drain.seemsEmpty() { // only a receive can confirm it
+	allowed, more := h.throttle.allowance(h.rate, now)
+	allowed -= h.throttle.claimed
+	if v.running == 0 && v.drain.seemsEmpty() { // only a receive can confirm it
 		allowed = max(allowed, 1)
 	}
 	return min(n, allowed), more
 }
 
 func (v *receiver) waitTime() time.Duration {
-	r := v.run
 	// If the queue has another clock, the lease counts from the start of the wait.
-	wait := min(cmp.Or(r.WaitTime, maxWaitTime), r.leases.length*2/3)
+	wait := min(v.maxWait, v.leases.length*2/3)
 	switch {
-	case r.drain != nil && !isInProcess(r.Queue):
+	case v.drain.count != nil && !v.queue.embedded:
 		return min(wait, drainPoll)
 	case v.running > 0:
 		return min(wait, time.Second) // so that an empty queue soon has only one receive
@@ -176,15 +169,14 @@ func (v *receiver) waitTime() time.Duration {
 // receive makes a receive and passes its messages on. It returns the receive to make next, or nil.
 // The state must not be locked.
 func (v *receiver) receive(c *receiveCall) *receiveCall {
-	r := v.run
 	got, err := v.collect(c, make([]*lease, 0, maxBatchEntries))
 
-	now := r.lock()
-	defer r.unlock()
+	now := v.queue.loop.lock()
+	defer v.queue.loop.unlock()
 	v.running--
 	v.asked -= c.most
 	switch {
-	case r.stop.finished:
+	case v.queue.stop.finished:
 		return nil
 	case len(got) > 0:
 		v.retry, v.refused = retry{}, false
@@ -197,12 +189,12 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 		v.most = max(v.most/2, 1)
 		v.retry, v.refused = retry{until: c.began.add(min(c.wait, time.Second))}, false // it may not have waited
 		if !c.repeated {                                                                // a repetition has the first answer (rule 14.6)
-			r.drain.foundNothing(c.period, c.began)
+			v.drain.foundNothing(c.period, c.began)
 		}
 		return nil
 	}
 	for _, l := range got {
-		l.begin()
+		v.leases.add(l)
 	}
 	next, _ := v.next(now)
 	return next
@@ -211,15 +203,15 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 // adapt chooses the size and the number of receives, after one has returned the message l.
 func (v *receiver) adapt(c *receiveCall, l *lease) {
 	slow := l.received.sub(c.began) > quick
-	v.size = cmp.Or(v.run.MaxMessages, maxBatchEntries)
-	if (v.fifo || l.SequenceNumber != "") && (slow || !v.direct) {
+	v.size = v.maxSize
+	if (v.queue.FIFO || l.SequenceNumber != "") && (slow || !v.queue.direct) {
 		v.size = 1 // so that several receives can be under way
 	}
 	switch { // more receives at the same time help if this one took long, but did not wait
 	case c.waited:
 		v.most = max(v.most-1, 1)
 	case slow:
-		v.most = min(v.most+1, v.run.maxCalls())
+		v.most = min(v.most+1, v.queue.maxCalls)
 	}
 }
 
@@ -227,9 +219,9 @@ func (v *receiver) adapt(c *receiveCall, l *lease) {
 // with the same attempt id can get before the visibility timeout ends.
 func (v *receiver) failed(c *receiveCall, err error, now instant) {
 	var deadline instant
-	switch {
+	switch verdict := v.queue.Judge(err); {
 	case c.attemptID == "":
-	case !isRefusal(err):
+	case verdict == TryAgain || verdict == Denied:
 		if c.repeated && now.sub(c.began) >= c.patience { // the queue may be that slow
 			c.patience = min(2*c.patience, maxCallTime)
 		}
@@ -249,7 +241,7 @@ func (v *receiver) failed(c *receiveCall, err error, now instant) {
 		v.refused = true
 		return
 	}
-	v.run.callFailed(err, v.retry.fail(c.began, now, deadline), now)
+	v.queue.failed(err, v.retry.fail(c.began, now, deadline), now)
 }
 
 // collect appends the messages of a receive to all. The state must not be locked.
@@ -258,30 +250,31 @@ func (v *receiver) failed(c *receiveCall, err error, now instant) {
 // others would have to go back, and could become dead letters unhandled. So collect makes a call
 // for each message, as long as the calls are quick.
 func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
-	r := v.run
-	ctx, cancel := callContext(c.ctx, r.Queue, c.wait+c.patience)
+	ctx, cancel := v.queue.callContext(c.ctx, c.wait+c.patience)
 	defer cancel()
 	c.callWait = c.wait
 	in := memsqs.ReceiveInput{MaxMessages: c.most, VisibilityTimeout: &c.timeout, WaitTime: &c.callWait, AttemptID: c.attemptID}
-	if v.fifo {
+	if v.queue.FIFO {
 		in.MaxMessages = 1
 	}
 	for began := c.began; ; {
-		msgs, err := r.Queue.Receive(ctx, in)
+		msgs, err := v.queue.calls.Receive(ctx, in)
 		if len(msgs) == 0 {
 			return all, err
 		}
 		wall := time.Now()
-		now := r.instantOf(wall)
+		now := v.queue.loop.clock.instantOf(wall)
 		if v.clock != nil {
 			wall = v.clock.Now()
 		}
 		c.waited = c.waited || wall.Sub(msgs[0].SentAt) < now.sub(c.began)
-		if r.Hooks.Received != nil && r.stop.calls.Err() == nil {
-			r.Hooks.Received(msgs, now.sub(began))
+		if hook := v.queue.loop.report.Received; hook != nil && v.queue.stop.calls.Err() == nil {
+			hook(msgs, now.sub(began))
 		}
 		for i := range msgs {
-			all = append(all, r.newLease(&msgs[i], c, now, wall))
+			// The lease began during the receive. InvisibleUntil says when, unless wall is wrong.
+			left := min(max(msgs[i].InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
+			all = append(all, v.leases.newLease(&msgs[i], now, c.timeout, left, min(c.began.sub(c.first), attemptMemory)))
 		}
 		if len(msgs) < in.MaxMessages || len(all) >= c.most || now.sub(c.began) > quick {
 			return all, nil

@@ -3,177 +3,173 @@ package pubsub
 import (
 	"cmp"
 	"context"
-	"log/slog"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/memsqs/memsqs"
 )
 
-// A run is a call of Run or Drain. Its parts own their state, and each has its own file:
+// Run handles messages until ctx is done. Then it receives no more messages, waits for the
+// handlers, and returns nil. The stop takes at most Grace plus 6 seconds, unless a handler ignores its
+// context: Run waits for every handler.
 //
-//	receive.go     when to receive, and how much       promises 2 and 7
-//	lease.go       a message and all its deadlines     promise 4
-//	handler.go     starts and ends handlers            promises 1, 2 and 6
-//	attempt.go     the context and times of a handler  promise 4
+// If the queue is closed, or refuses a call with a [*memsqs.Error], Run returns that error. After
+// other errors, it tries again until ctx is done.
+func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, false) }
+
+// Drain handles messages as Run does, and returns nil when the queue is empty: no message is
+// visible, delayed or in flight. If ctx is done first, Drain returns the error of ctx.
+//
+// The queue must have a method Stats, like a [*memsqs.Queue] or an awssqs.Queue. On Amazon SQS, its
+// numbers are approximate and can miss messages of the last minute. So Drain also waits for an
+// empty receive, and for the messages that it has given back.
+func (c *Consumer) Drain(ctx context.Context) error { return c.run(ctx, true) }
+
+// A run is a call of Run or Drain. It connects these parts. Each uses only parts above it:
+//
+//	report.go      hooks and the log
+//	loop.go        the lock and the timer
 //	throttle.go    Pause and Rate
+//	stop.go        the times of a stop                 promise 5
+//	lease.go       a message and all its deadlines     promise 4
+//	attempt.go     the context of a handler            promise 4
 //	batch.go       one call for many messages          promise 1
-//	failure.go     what follows a failed attempt       promise 3
-//	deadletter.go  makes dead letters                  promise 3
+//	handler.go     starts and ends handlers            promises 1, 2 and 6
+//	calls.go       batches and repeats calls           promise 7
 //	settle.go      deletes, renews and releases
-//	calls.go       batches and repeats those calls     promise 7
-//	stop.go        ends a run                          promise 5
+//	policy.go      what follows a failed attempt       promise 3
+//	deadletter.go  makes dead letters                  promise 3
 //	drain.go       knows when nothing is left          promise 5
+//	receive.go     when to receive, and how much       promises 2 and 7
 //
 // Promise 8 is in send.go and order.go.
-//
-// Consumer.mu guards all parts, and their methods need it unless they say otherwise. Handlers,
-// hooks and calls to a queue run without it.
-//
-// Each change of the state ends with unlock, which calls advance. So no part sets a timer or needs
-// to know what follows from a change.
 type run struct {
-	*Consumer
-	ctx  context.Context // has the values of Run's context; never done
-	pool *pool
-
-	receiver                      receiver
+	loop                          loop
+	stop                          stopper
 	leases                        leases
 	handlers                      handlers
 	policy                        policy
 	deletes, changes, deadLetters caller
-	stop                          stopper
-	drain                         *drainer // nil unless Drain
-
-	timer   *time.Timer
-	wakeAt  instant  // when timer fires; zero if it is not set
-	reports []func() // calls of hooks and the logger, for unlock
+	drain                         drainer
+	receiver                      receiver
 }
 
-func (c *Consumer) run(ctx context.Context, drain *drainer) error {
+func (c *Consumer) newRun(ctx context.Context) *run {
+	r := new(run)
+	q := &source{calls: c.Queue, Description: Describe(c.Queue), loop: &r.loop, stop: &r.stop, maxCalls: cmp.Or(c.MaxCalls, 100)}
+	report := &reporter{Hooks: c.Hooks, ctx: context.WithoutCancel(ctx), logger: c.Logger, queue: q.Description}
+	r.loop = loop{monitor: &c.monitor, step: r.advance, pool: newPool(), report: report, timer: time.NewTimer(time.Hour)}
+	r.stop.grace = max(0, cmp.Or(c.Grace, 20*time.Second))
+	r.stop.calls, r.stop.cancelCalls = context.WithCancel(report.ctx)
+
+	longest := min(cmp.Or(c.MaxVisibility, maxVisibility), maxVisibility-10*time.Second) // calls take time
+	r.leases = leases{
+		stop: &r.stop, report: report, track: r.drain.track, fifo: q.FIFO,
+		timeout: c.HandlerTimeout, longest: longest, length: cmp.Or(c.VisibilityTimeout, min(30*time.Second, longest)),
+	}
+	r.handlers = handlers{loop: &r.loop, leases: &r.leases, throttle: &c.throttle, rate: c.Rate, handler: c.Handler, most: cmp.Or(c.Concurrency, 10)}
+	r.policy = policy{queue: q, leases: &r.leases, backoff: c.Backoff, target: c.deadLetterQueue(), attempts: c.MaxReceiveCount, warned: &c.warned}
+	r.deletes.init(q, &r.leases.deletes, maxBatchEntries, settler{q, &r.leases}.delete)
+	r.changes.init(q, &r.leases.changes, maxBatchEntries, settler{q, &r.leases}.change)
+	r.deadLetters.init(q, &r.leases.deadLetters, 1, r.policy.deadLetter)
+	r.drain = drainer{queue: q, returning: make(map[string]instant)}
+	r.receiver = receiver{
+		queue: q, leases: &r.leases, handlers: &r.handlers, drain: &r.drain,
+		maxSize: cmp.Or(c.MaxMessages, maxBatchEntries), maxWait: cmp.Or(c.WaitTime, maxWaitTime),
+	}
+	r.receiver.init()
+	return r
+}
+
+func (c *Consumer) run(ctx context.Context, drain bool) error {
 	if err := c.check(ctx); err != nil {
 		return err
 	}
-	r := &run{Consumer: c, ctx: context.WithoutCancel(ctx), pool: newPool(), drain: drain, timer: time.NewTimer(time.Hour)}
-	defer r.timer.Stop()
-	r.stop.init(r)
-	r.receiver.init(r)
-	r.leases.init(c)
-	r.handlers = handlers{run: r, most: cmp.Or(c.Concurrency, 10), warnAge: time.Minute}
-	r.policy.run = r
-	r.deletes.init(r, maxBatchEntries, r.delete)
-	r.changes.init(r, maxBatchEntries, r.change)
-	r.deadLetters.init(r, 1, r.deadLetter)
-
-	c.mu.Lock()
-	now := c.readClock()
-	c.runs = append(c.runs, r)
-	for done := ctx.Done(); !r.stop.finished; now = r.lock() {
+	r, m := c.newRun(ctx), &c.monitor
+	defer r.loop.timer.Stop()
+	if drain && !r.drain.enable() {
+		return refuse(memsqs.ErrInvalidParameterValue, "Drain needs a Queue that has a method Stats; this is a %T", c.Queue)
+	}
+	m.update(func(instant) {
+		if c.owners == nil {
+			c.owners = make(map[string]*lease)
+		}
+	})
+	now := r.loop.lock()
+	r.handlers.owners, m.loops = c.owners, append(m.loops, &r.loop)
+	for done := ctx.Done(); !r.stop.finished; now = r.loop.lock() {
 		if ctx.Err() != nil {
 			done = nil
 			r.stop.begin(now)
 		}
-		r.wakeAt = 0
-		r.wake(now)
-		r.wakeOthers(now)
-		c.mu.Unlock()
+		r.loop.wakeAt = 0
+		r.loop.wake()
+		r.loop.wakeOthers()
+		m.mu.Unlock()
 		select {
 		case <-done:
-		case <-r.timer.C:
+		case <-r.loop.timer.C:
 		case <-r.stop.calls.Done():
 		}
 	}
-	c.runs = slices.DeleteFunc(c.runs, func(other *run) bool { return other == r })
-	r.wakeOthers(now)
-	c.mu.Unlock()
+	m.loops = slices.DeleteFunc(m.loops, func(l *loop) bool { return l == &r.loop })
+	r.handlers.claim(0)
+	r.loop.unlock()
 
-	r.stop.wait()
-	if r.stop.err == nil && drain != nil && !drain.done {
+	r.wait()
+	if r.stop.err == nil && drain && !r.drain.done {
 		return ctx.Err()
 	}
 	return r.stop.err
 }
 
+var errOutOfTime = errors.New("the Consumer has stopped before it could delete or release the message")
+
 // advance lets each part do what has become possible or due. Each part returns when it next has
-// something to do, and advance sets the timer.
-func (r *run) advance(now instant) {
+// something to do.
+func (r *run) advance(now instant) (next instant) {
 	if r.stop.finished {
-		return
+		r.loop.report.pending = nil // no hook is called after Run
+		return 0
 	}
 	r.leases.advance(now) // no handler may start with a lease that has ended
-	next := r.drain.advance(r, now)
+	if len(r.leases.list) == 0 && r.handlers.busy == 0 {
+		next = r.drain.advance(now, r.receiver.asked > 0)
+	}
 	next = earliest(next, r.handlers.advance(now))
 	next = earliest(next, r.leases.advance(now))
+	r.stop.advance(r.handlers.busy > 0, r.leases.lastEnd)
+	r.policy.advance(now)
 	next = earliest(next, r.receiver.advance(now))
 	next = earliest(next, r.deletes.advance(now))
 	next = earliest(next, r.changes.advance(now))
 	next = earliest(next, r.deadLetters.advance(now))
-	next = earliest(next, r.stop.advance(now))
-	if next != 0 && (r.wakeAt == 0 || next < r.wakeAt) {
-		r.wakeAt = next
-		r.timer.Reset(next.sub(now))
+
+	if end := r.stop.deadline; end == 0 || now < end && (len(r.leases.list) > 0 || r.receiver.asked > 0) {
+		return earliest(next, end)
 	}
-}
-
-// lock locks the state and returns the time.
-func (r *run) lock() instant {
-	now := r.clock()
-	r.mu.Lock()
-	r.now = max(r.now, now)
-	return r.now
-}
-
-// unlock advances the run, unlocks the state, and then calls hooks.
-func (r *run) unlock() {
-	r.advance(r.now)
-	r.wakeOthers(r.now)
-	reports := r.reports
-	r.reports = nil
-	r.mu.Unlock()
-	for _, report := range reports {
-		report()
+	if !slices.ContainsFunc(r.leases.list, (*lease).stalled) { // by a handler of another run
+		r.leases.loseAll(errOutOfTime, now)
+		r.stop.finished = true
+		r.stop.cancelCalls()
 	}
+	return next
 }
 
-// wake advances the run for a goroutine that must not wait for its hooks.
-func (r *run) wake(now instant) {
-	r.advance(now)
-	for _, report := range r.reports {
-		r.pool.start(report)
+// wait waits for the goroutines of a finished run. It leaves them behind if a queue ignores the
+// context of a call. The state must not be locked.
+func (r *run) wait() {
+	closed, cancel := context.WithTimeout(context.Background(), cancelTime)
+	go func() {
+		r.loop.pool.close()
+		cancel()
+	}()
+	<-closed.Done()
+	r.loop.lock()
+	stuck := r.receiver.running+r.deletes.running+r.changes.running+r.deadLetters.running+r.policy.running > 0 || r.drain.counting
+	r.loop.unlock()
+	if !stuck {
+		r.loop.pool.close() // only hooks can be left
 	}
-	r.reports = nil
-}
-
-// wakeOthers advances the runs of the same Consumer that may have waited for this one.
-func (r *run) wakeOthers(now instant) {
-	for _, other := range r.runs {
-		if other != r && (r.Rate.Messages > 0 || len(other.handlers.waiting) > 0) {
-			other.wake(now)
-		}
-	}
-}
-
-// report calls f when the state is unlocked. A run that has finished reports nothing.
-func (r *run) report(f func()) {
-	if !r.stop.finished {
-		r.reports = append(r.reports, f)
-	}
-}
-
-// reportQueueError reports a failed call.
-func (r *run) reportQueueError(level slog.Level, what string, err error, pause time.Duration) {
-	r.report(func() {
-		r.logger().Log(r.ctx, level, "pubsub: "+what, "error", err, "pause", pause)
-		if r.Hooks.QueueError != nil {
-			r.Hooks.QueueError(err, pause)
-		}
-	})
-}
-
-func (r *run) maxCalls() int { return cmp.Or(r.MaxCalls, 100) }
-
-func (r *run) logger() *slog.Logger { return cmp.Or(r.Logger, slog.Default()) }
-
-// log logs something about a message, but never its body. The state must not be locked.
-func (r *run) log(level slog.Level, what string, l *lease, args ...any) {
-	args = append(args, "message", l.ID, "group", l.GroupID, "receives", l.ReceiveCount)
-	r.logger().Log(r.ctx, level, "pubsub: "+what, args...)
 }

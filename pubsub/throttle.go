@@ -6,10 +6,17 @@ import (
 	"time"
 )
 
+// A Rate is a number of messages in a time: Rate{Messages: 100, Per: time.Minute}.
+type Rate struct {
+	Messages int
+	Per      time.Duration // zero means a second
+}
+
 // A throttle says how many handlers Pause and Rate let start. All runs of a Consumer share it.
 type throttle struct {
 	pausedUntil instant
 	starts      []instant // of the handlers that count for the Rate
+	claimed     int       // messages that the runs have asked for, or are about to start
 }
 
 func (t *throttle) paused(now instant) bool { return now < t.pausedUntil }
