@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/snsenvelope"
 )
 
 // KindAttribute is the attribute that has the [Kind] of a message.
@@ -44,14 +46,37 @@ func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
 
 // Route returns a route for [ByKind] that decodes the messages of this kind and calls handle.
 // A body that does not parse is a [Permanent] error. Fields that T does not have are ignored.
+//
+// If the body is an envelope of Amazon SNS, the route decodes the message inside. But it decodes the
+// envelope itself into a map, and into a struct that has TopicArn or only fields of an envelope.
 func (k Kind[T]) Route(handle func(ctx context.Context, m memsqs.Message, v T) error) Route {
 	return Route{string(k), func(ctx context.Context, m memsqs.Message) error {
 		var v T
-		if err := json.Unmarshal([]byte(m.Body), &v); err != nil {
+		err := json.Unmarshal([]byte(m.Body), &v)
+		if body, kind, ok := openEnvelope(m); ok && (err != nil || !snsenvelope.IsFor(reflect.ValueOf(&v))) {
+			if kind != "" && kind != string(k) {
+				return unknownKind(kind)
+			}
+			v = *new(T)
+			err = json.Unmarshal([]byte(body), &v)
+		}
+		if err != nil {
 			return Permanent(fmt.Errorf("pubsub: kind %q: cannot read the body as %T: %w", string(k), v, err))
 		}
 		return handle(ctx, m, v)
 	}}
+}
+
+// openEnvelope returns the body and the kind in an envelope of Amazon SNS.
+func openEnvelope(m memsqs.Message) (body, kind string, ok bool) {
+	if _, raw := m.Attributes[KindAttribute]; raw {
+		return "", "", false
+	}
+	return snsenvelope.Open(m.Body, KindAttribute)
+}
+
+func unknownKind(kind string) error {
+	return fmt.Errorf("pubsub: unknown kind %.100q; give ByKind a route for it", kind)
 }
 
 // A Route is the handler for one kind of message. [Kind.Route] creates one for JSON. Set the
@@ -62,6 +87,7 @@ type Route struct {
 }
 
 // ByKind returns a Handler for a [Consumer] that passes each message to the route for its kind.
+// If the kind is in an envelope of Amazon SNS, the route gets the Body inside.
 //
 // If a kind has no route, or more than one, its messages fail with an ordinary error. They are
 // tried again, because a newer version of the program may be able to handle them.
@@ -74,6 +100,9 @@ func ByKind(routes ...Route) func(context.Context, memsqs.Message) error {
 	}
 	return func(ctx context.Context, m memsqs.Message) error {
 		kind := m.Attributes[KindAttribute].StringValue
+		if body, inner, ok := openEnvelope(m); ok && inner != "" && (byKind[inner] != nil || byKind[""] == nil) {
+			m.Body, kind = body, inner
+		}
 		switch found := byKind[kind]; {
 		case len(found) == 1:
 			return found[0].Handler(ctx, m)
@@ -82,7 +111,7 @@ func ByKind(routes ...Route) func(context.Context, memsqs.Message) error {
 		case kind == "":
 			return fmt.Errorf("pubsub: the message has no attribute %q; create it with Kind.Message", KindAttribute)
 		default:
-			return fmt.Errorf("pubsub: unknown kind %.100q; give ByKind a route for it", kind)
+			return unknownKind(kind)
 		}
 	}
 }

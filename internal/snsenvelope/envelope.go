@@ -1,10 +1,11 @@
-// Package snsenvelope writes the JSON in which Amazon SNS delivers a message to a queue.
+// Package snsenvelope writes and reads the JSON in which Amazon SNS delivers a message to a queue.
 package snsenvelope
 
 import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"reflect"
 	"strings"
 	"time"
 
@@ -42,6 +43,39 @@ type envelope struct {
 }
 
 type attribute struct{ Type, Value string }
+
+// Open returns the message in an envelope, and the value of one of its attributes.
+func Open(body, attribute string) (message, value string, ok bool) {
+	var e struct {
+		envelope
+		Signature, SequenceNumber json.RawMessage // whatever they are
+	}
+	if !strings.Contains(body, `"TopicArn"`) || json.Unmarshal([]byte(body), &e) != nil {
+		return "", "", false
+	}
+	return e.Message, e.MessageAttributes[attribute].Value, e.Type != "" && e.TopicArn != "" && e.Message != ""
+}
+
+// IsFor reports whether v, which was decoded from an envelope, is meant to hold one. A struct is if
+// it has the field TopicArn, or only fields of an envelope.
+func IsFor(v reflect.Value) bool {
+	for v.Kind() == reflect.Pointer && !v.IsNil() {
+		v = v.Elem()
+	}
+	if _, custom := v.Addr().Interface().(json.Unmarshaler); custom || v.Kind() != reflect.Struct {
+		return !v.IsZero()
+	}
+	only := true
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		own, ok := reflect.TypeFor[envelope]().FieldByNameFunc(func(s string) bool { return strings.EqualFold(s, cmp.Or(name, f.Name)) })
+		if own.Name == "TopicArn" {
+			return true
+		}
+		only = only && (ok || name == "-" || f.Anonymous || !f.IsExported())
+	}
+	return only
+}
 
 // Body returns the body of the message in the queue. Its signature is a placeholder.
 func (n Notification) Body() string {
