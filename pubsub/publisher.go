@@ -98,6 +98,8 @@ func (p *Publisher) Publish(ctx context.Context, in memsqs.SendInput) (memsqs.Se
 // groups, this takes many calls. SendBatch can send ten messages of a group in one call, but SQS can then refuse
 // one and accept later ones.
 //
+// With more than 100 messages for Amazon SQS, PublishAll makes up to 16 calls at the same time.
+//
 // If calls keep failing, or the queue is closed, PublishAll gives up all messages that are left.
 func (p *Publisher) PublishAll(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
 	results, failed := p.publish(ctx, in, false)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -13,6 +15,9 @@ import (
 // maxTrying is how long a message to a FIFO queue is tried. SQS remembers a deduplication id
 // for 5 minutes, and the last call can take maxCallTime.
 const maxTrying = 4 * time.Minute
+
+// maxSends is how many calls PublishAll makes to a distant queue at the same time.
+const maxSends = 16
 
 // A publishing is a call of PublishAll.
 type publishing struct {
@@ -68,15 +73,45 @@ func (p *Publisher) publish(ctx context.Context, in []memsqs.SendInput, skipBad 
 		s.groups[g] = append(s.groups[g], &outgoing{SendInput: m, index: i})
 	}
 
+	// Any other Sender may hide a queue in process, which keeps the order of all messages.
+	s.finish(len(in) > 100 && s.queue.distant())
+	return s.results, s.failed
+}
+
+// finish sends the messages that are left. With overlap, it makes concurrent calls as soon as the
+// queue has answered one.
+func (s *publishing) finish(overlap bool) {
 	for len(s.groups) > 0 {
 		if err := s.step(); err != nil { // another call would fail, too
 			for _, g := range s.groups {
 				s.fail(g, err, err)
 			}
-			break
+			return
+		}
+		if overlap && s.broken == 0 && s.singles == 0 {
+			s.split()
+			return
 		}
 	}
-	return s.results, s.failed
+}
+
+// split divides the groups among concurrent parts, and finishes these.
+func (s *publishing) split() {
+	var parts [maxSends]publishing
+	var all sync.WaitGroup
+	for i := range parts {
+		part := &parts[i]
+		*part = *s
+		part.groups, part.failed = nil, make(map[int]error)
+		for at := i * maxBatchEntries; at < len(s.groups); at += maxSends * maxBatchEntries {
+			part.groups = append(part.groups, s.groups[at:min(at+maxBatchEntries, len(s.groups))]...)
+		}
+		all.Go(func() { part.finish(false) })
+	}
+	all.Wait()
+	for _, part := range parts {
+		maps.Copy(s.failed, part.failed)
+	}
 }
 
 // fail gives up messages, with one error for the first and another for the rest.
@@ -212,7 +247,7 @@ func (s *publishing) settle(call []*outgoing, n int) error {
 		switch {
 		case m.err == nil:
 			others = append(others, g)
-		case s.skipBad && len(g) > 1 && (s.queue.Judge(m.err) == BadMessage || s.limit != nil && !s.limit.Fits(1, m.Size())):
+		case s.skipBad && len(g) > 1 && (s.queue.Judge(m.err) == BadMessage || s.limit != nil && 0 < s.limit.MaxBytes && s.limit.MaxBytes < m.Size()):
 			s.failed[m.index], others = m.err, append(others, g[1:])
 		case s.queue.Judge(m.err) != TryAgain:
 			s.fail(g, m.err, ErrHeldBack)

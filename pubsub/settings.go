@@ -15,6 +15,13 @@ type Settings struct {
 	MaxReceiveCount int
 }
 
+type distantQueue interface {
+	Settings(context.Context) (Settings, error)
+}
+
+// distant reports whether the queue is known to be in another process.
+func (d Description) distant() bool { return d.Local == nil && outermost[distantQueue](d.queue) != nil }
+
 // lookupTime is how long a distant queue can take to tell its settings.
 const lookupTime = 2 * time.Second
 
@@ -61,7 +68,7 @@ func (d Description) Settings(ctx context.Context) (Settings, error) {
 }
 
 // ask updates s from a distant queue.
-func (d Description) ask(ctx context.Context, s *Settings) (err error) {
+func (d Description) ask(ctx context.Context, s *Settings) error {
 	if q := outermost[interface {
 		Retention(context.Context) (time.Duration, error)
 	}](d.queue); q != nil {
@@ -71,9 +78,7 @@ func (d Description) ask(ctx context.Context, s *Settings) (err error) {
 		}
 		defer func() { s.Retention = retention }() // a struct that embeds a queue can replace this method
 	}
-	if q := outermost[interface {
-		Settings(context.Context) (Settings, error)
-	}](d.queue); q != nil {
+	if q := outermost[distantQueue](d.queue); q != nil {
 		told, err := q.Settings(ctx)
 		if err != nil {
 			return err

@@ -1,0 +1,107 @@
+package awssqs
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+	"github.com/aws/smithy-go/middleware"
+
+	"github.com/memsqs/memsqs"
+)
+
+const (
+	maxAlone      = 16                   // concurrent sends that each have their own request
+	maxSharedSize = 100 << 10            // so that ten messages fit into a batch
+	shareWait     = 2 * time.Millisecond // for a batch to fill
+)
+
+// A sharing is the state with which concurrent sends share requests. That happens here, below all
+// wrappers, so that a wrapper still sees each call with its own context.
+type sharing struct {
+	sends   atomic.Int32
+	allowed func() bool
+
+	mu   sync.Mutex // guards open, and the entries of all batches
+	open *batch
+}
+
+type sendEntry = types.SendMessageBatchRequestEntry
+
+type batch struct {
+	entries []*sendEntry // of the callers that still wait
+	timer   *time.Timer
+	ctx     context.Context // done when the request has ended, or nobody waits for it
+	cancel  func()
+	results map[*sendEntry]memsqs.SendResult
+	err     error
+}
+
+// share sends a message in a batch with others. If both results are zero, SQS has not accepted the
+// message, and the caller must send it alone to get an error of its own.
+func (q *Queue) share(ctx context.Context, entry *sendEntry) (memsqs.SendResult, error) {
+	s := q.sharing
+	s.mu.Lock()
+	b := s.open
+	if b == nil || b.ctx.Err() != nil {
+		b = &batch{results: make(map[*sendEntry]memsqs.SendResult)}
+		b.ctx, b.cancel = context.WithCancel(context.Background())
+		s.open, b.timer = b, time.AfterFunc(shareWait, func() { q.sendShared(b) })
+	}
+	if b.entries = append(b.entries, entry); len(b.entries) == 10 {
+		if s.open = nil; b.timer.Stop() {
+			go q.sendShared(b)
+		}
+	}
+	s.mu.Unlock()
+	select {
+	case <-b.ctx.Done():
+		return b.results[entry], b.err
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(b.entries, entry)
+	if b.entries = slices.Delete(b.entries, i, i+1); len(b.entries) == 0 {
+		b.timer.Stop()
+		b.cancel()
+	}
+	return memsqs.SendResult{}, ctx.Err()
+}
+
+func (q *Queue) sendShared(b *batch) {
+	defer b.cancel()
+	s := q.sharing
+	s.mu.Lock()
+	if s.open == b {
+		s.open = nil
+	}
+	entries := slices.Clone(b.entries)
+	s.mu.Unlock()
+	results, err := q.sendEntries(b.ctx, entries)
+	for i, result := range results {
+		b.results[entries[i]] = result
+	}
+	if results == nil && !isFinal(err) {
+		b.err = err
+	}
+}
+
+// hasMiddleware reports whether the program has added code to the client. Such code may need the
+// context of each caller, or know only SendMessage.
+func hasMiddleware(o sqs.Options) bool {
+	stack := middleware.NewStack("", nil)
+	empty := len(stack.List())
+	for _, add := range o.APIOptions {
+		if add(stack) != nil {
+			return true
+		}
+	}
+	stack.Initialize.Remove("memsqs.Brake") // of package awssqstest
+	return len(stack.List()) > empty || !reflect.ValueOf(o.Interceptors).IsZero()
+}
