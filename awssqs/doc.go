@@ -61,6 +61,9 @@
 // It asks both queues for their Settings. If it may not read the redrive policy, or not send to the
 // queue in it, SQS moves a message after its last receive, without a reason. Drain calls Stats.
 //
+// The first FIFO message with a ContentPrefix and no DeduplicationID asks whether the queue has
+// ContentBasedDeduplication. Without sqs:GetQueueAttributes, Send assumes that it has.
+//
 // If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
 // needs kms:Decrypt and kms:GenerateDataKey.
 package awssqs

@@ -24,6 +24,8 @@ type Kind[T any] string
 
 // Message returns a message of this kind, with v as its body. You can set its other fields before
 // you send it. Message fails if package encoding/json cannot encode v.
+//
+// With ContentBasedDeduplication, equal values are duplicates only if they have the same kind.
 func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
 	var body strings.Builder
 	encoder := json.NewEncoder(&body)
@@ -39,6 +41,7 @@ func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
 	in.Body = strings.ReplaceAll(in.Body, "\ufffe", `\ufffe`)
 	in.Body = strings.ReplaceAll(in.Body, "\uffff", `\uffff`)
 	if k != "" {
+		in.ContentPrefix = string(k) + "\x00" // which no body contains
 		in.Attributes[KindAttribute] = memsqs.Attribute{DataType: "String", StringValue: string(k)}
 	}
 	return in, nil
