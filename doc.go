@@ -56,6 +56,13 @@
 // range. If entries of a batch fail, the error is a [*BatchError], which has
 // an error for each of them.
 //
+// # Types for stores
+//
+// Most programs need only the two queues, [Config], [SendInput], [ReceiveInput] and [Message].
+// These types are for authors of a store, such as package durable: [Journal], [Syncer],
+// [ContextSyncer], [LazyJournal], [Change], [Event], [Mark], [Record], [Position], [Snapshot] and
+// [StoredBody].
+//
 // # Differences from Amazon SQS
 //
 // A program that also runs on Amazon SQS must not rely on these:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ import (
 // answers and the contents must be the same.
 func TestModel(t *testing.T) {
 	seeds := 300
-	if testing.Short() {
+	if testing.Short() || os.Getenv("MEMSQS_CI") == "" {
 		seeds = 30
 	}
 	for seed := range uint64(seeds) {
