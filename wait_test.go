@@ -217,3 +217,25 @@ func TestCancelBeforeEndOfWait(t *testing.T) {
 		requireAnswer(t, other, 0)
 	})
 }
+
+func TestEndWaitEndsAReceiveWithoutAMessageOrAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, sends := range []int{0, 1} {
+			q, err := memsqs.NewQueue(memsqs.Config{})
+			require.NoError(t, err)
+			end, began := make(chan struct{}), time.Now()
+			time.AfterFunc(time.Second, func() {
+				close(end)
+				for range sends {
+					q.Send(t.Context(), memsqs.SendInput{Body: "too late"})
+				}
+			})
+			msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{WaitTime: new(20 * time.Second), EndWait: end})
+			require.NoError(t, err)
+			require.Empty(t, msgs)
+			require.Equal(t, time.Second, time.Since(began))
+			synctest.Wait()
+			require.Equal(t, sends, q.Stats().Visible)
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -20,8 +21,11 @@ type receiver struct {
 	maxSize  int
 	maxWait  time.Duration
 	clock    memsqs.Clock // of a queue in process, or nil
-	ctx      context.Context
-	cancel   context.CancelFunc
+	syncs    bool         // a cancelled receive can abandon its messages on their way to a disk
+	cancels  bool         // a receive can be cancelled without a loss
+
+	ctx, polls       context.Context // of all receives; its child, which ends their waiting
+	cancel, endPolls context.CancelFunc
 
 	running    int            // calls under way
 	most       int            // of running; grows while the queue has messages
@@ -42,6 +46,7 @@ type receiveCall struct {
 	patience  time.Duration // how long an answer can take after the wait time
 
 	ctx      context.Context
+	poll     context.Context // ends the waiting
 	began    instant
 	wait     time.Duration
 	callWait time.Duration // of the current call in collect
@@ -62,19 +67,27 @@ const (
 )
 
 func (v *receiver) init() {
-	// The size is 1 until a message shows that the queue is not FIFO.
-	v.most, v.size, v.clock = 1, 1, v.queue.Config().Clock
+	cfg := v.queue.Config()
+	v.most, v.size, v.clock = 1, 1, cfg.Clock // the size is 1 until a message shows that the queue is not FIFO
+	v.syncs = slices.ContainsFunc(cfg.Journals, func(j memsqs.Journal) bool { _, ok := j.(memsqs.ContextSyncer); return ok })
+	v.cancels = v.queue.embedded && !v.syncs
 	v.ctx, v.cancel = context.WithCancel(v.queue.stop.calls)
+	v.polls, v.endPolls = context.WithCancel(v.ctx)
 }
 
 func (v *receiver) advance(now instant) (next instant) {
-	switch {
-	case v.queue.stop.begun:
-		next = v.queue.stop.began.add(answerTime)
-		if len(v.unanswered) == 0 {
+	stop := v.queue.stop
+	// SQS would go on with a cancelled poll. There, the poll's messages wait for their handlers.
+	if v.queue.Local != nil && (stop.begun || v.handlers.throttle.paused(now) || v.drain.nothingLeft()) {
+		v.endPolls()
+	}
+	if stop.begun {
+		if next = stop.began.add(answerTime); v.syncs {
+			next = stop.graceEnd.add(answerTime)
+		} else if len(v.unanswered) == 0 {
 			next = earliest(next, v.lastBegan.add(answerTime))
 		}
-		if v.queue.embedded && len(v.unanswered) == 0 || v.queue.stop.err != nil || now >= next {
+		if stop.err != nil || now >= next {
 			v.cancel()
 			for _, c := range v.unanswered {
 				v.asked -= c.most
@@ -82,9 +95,6 @@ func (v *receiver) advance(now instant) (next instant) {
 			v.unanswered = nil
 			return 0
 		}
-	case (v.handlers.throttle.paused(now) || v.drain.nothingLeft()) && v.queue.embedded:
-		// SQS would go on with a cancelled poll. There, the poll's messages wait for their handlers.
-		v.cancel()
 	}
 	for {
 		c, at := v.next(now)
@@ -123,12 +133,12 @@ func (v *receiver) next(now instant) (*receiveCall, instant) {
 		}
 		v.asked += n
 	}
-	if v.ctx.Err() != nil { // after a pause
-		v.ctx, v.cancel = context.WithCancel(v.queue.stop.calls)
+	if v.polls.Err() != nil { // after a pause
+		v.polls, v.endPolls = context.WithCancel(v.ctx)
 	}
-	c.ctx, c.began, c.period = v.ctx, now, v.drain.period
-	if c.repeated && v.queue.embedded {
-		c.ctx = v.queue.stop.calls // it does not wait, so a pause need not cancel it
+	c.ctx, c.poll, c.began, c.period = v.ctx, v.polls, now, v.drain.period
+	if v.cancels && !c.repeated { // a repetition does not wait
+		c.ctx = c.poll
 	}
 	v.running++
 	v.lastBegan = now
@@ -158,7 +168,7 @@ func (v *receiver) waitTime() time.Duration {
 	// If the queue has another clock, the lease counts from the start of the wait.
 	wait := min(v.maxWait, v.leases.length*2/3)
 	switch {
-	case v.drain.count != nil && !v.queue.embedded:
+	case v.drain.count != nil && !v.cancels && !v.queue.direct:
 		return min(wait, drainPoll)
 	case v.running > 0:
 		return min(wait, time.Second) // so that an empty queue soon has only one receive
@@ -181,7 +191,7 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 	case len(got) > 0:
 		v.retry, v.refused = retry{}, false
 		v.adapt(c, got[0])
-	case c.ctx.Err() != nil:
+	case c.ctx.Err() != nil, c.poll.Err() != nil && err == nil:
 	case err != nil:
 		v.most = 1
 		v.failed(c, err, now)
@@ -256,6 +266,9 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 	in := memsqs.ReceiveInput{MaxMessages: c.most, VisibilityTimeout: &c.timeout, WaitTime: &c.callWait, AttemptID: c.attemptID}
 	if v.queue.FIFO {
 		in.MaxMessages = 1
+	}
+	if v.queue.Local != nil && !v.cancels {
+		in.EndWait = c.poll.Done()
 	}
 	for began := c.began; ; {
 		msgs, err := v.queue.calls.Receive(ctx, in)
