@@ -95,6 +95,13 @@ func (q *Queue) sendShared(b *batch) {
 // hasMiddleware reports whether the program has added code to the client. Such code may need the
 // context of each caller, or know only SendMessage.
 func hasMiddleware(o sqs.Options) bool {
+	if lists := reflect.ValueOf(o).FieldByName("Interceptors"); lists.Kind() == reflect.Struct { // not in old SDKs
+		for _, list := range lists.Fields() {
+			if list.Kind() == reflect.Slice && list.Len() > 0 {
+				return true
+			}
+		}
+	}
 	stack := middleware.NewStack("", nil)
 	empty := len(stack.List())
 	for _, add := range o.APIOptions {
@@ -103,5 +110,5 @@ func hasMiddleware(o sqs.Options) bool {
 		}
 	}
 	stack.Initialize.Remove("memsqs.Brake") // of package awssqstest
-	return len(stack.List()) > empty || !reflect.ValueOf(o.Interceptors).IsZero()
+	return len(stack.List()) > empty
 }

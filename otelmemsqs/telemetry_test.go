@@ -310,3 +310,21 @@ func ExampleTelemetry_Observe() {
 	fmt.Fprintln(os.Stdout, regexp.MustCompile(`memsqs_queue_sent_total.* (\d+)`).FindStringSubmatch(w.Body.String())[1], "message sent")
 	// Output: 1 message sent
 }
+
+func TestErrorTypeNamesTheErrorOfTheHandler(t *testing.T) {
+	own := &os.PathError{Err: os.ErrNotExist}
+	for _, err := range []error{
+		pubsub.Permanent(own),
+		errors.Join(pubsub.Permanent(own)),
+		fmt.Errorf("a: %w", pubsub.RetryAfter(time.Second, pubsub.Permanent(fmt.Errorf("b: %w", own)))),
+	} {
+		require.Equal(t, "*fs.PathError", errorType(err).Value.AsString())
+	}
+	require.Equal(t, "panic", errorType(&pubsub.PanicError{Value: own}).Value.AsString())
+}
+
+func TestSenderOfANilQueueIsANilQueue(t *testing.T) {
+	for _, q := range []pubsub.Sender{nil, (*memsqs.Queue)(nil)} {
+		require.ErrorIs(t, pubsub.Describe(Telemetry{}.Sender("q", q)).Err(), memsqs.ErrMissingParameter)
+	}
+}

@@ -169,3 +169,14 @@ func TestConcurrentCallsHaveTheSameOrderInAllFIFOQueues(t *testing.T) {
 		require.Equal(t, []string{"other group", "0", "2"}, bodies(b))
 	})
 }
+
+func TestGroupGoesOnOnlyAfterAMessageThatCanNeverFit(t *testing.T) {
+	for size, want := range map[int][]string{101: {"a", "b"}, 100: {"a"}} {
+		q := newFIFOQueue(t, memsqs.Config{Limit: &memsqs.Limit{MaxBytes: 100}})
+		dead := newFIFOQueue(t, memsqs.Config{})
+		topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: q, DeadLetter: dead, Attempts: 1}}}
+		require.NoError(t, topic.PublishAll(t.Context(), inGroup("g", "a", strings.Repeat("x", size), "b")))
+		require.Equal(t, want, bodies(q))
+		require.Len(t, bodies(dead), 3-len(want))
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/snsenvelope"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -89,4 +90,52 @@ func TestByKindGivesUpOnlyBodiesThatDoNotParse(t *testing.T) {
 			require.Contains(t, attributes[pubsub.DeadLetterReason].StringValue, want.reason)
 		})
 	}
+}
+
+// fromSNS returns the value that a route gets for a message in an envelope.
+func fromSNS[T any](route pubsub.Kind[T], kind, message string) (got T, err error) {
+	n := snsenvelope.Notification{TopicARN: "arn", Message: message}
+	if kind != "" {
+		n.Attributes = map[string]memsqs.Attribute{pubsub.KindAttribute: text(kind)}
+	}
+	handle := pubsub.ByKind(route.Route(func(_ context.Context, _ memsqs.Message, v T) error { got = v; return nil }))
+	err = handle(context.Background(), memsqs.Message{Body: n.Body()})
+	return got, err
+}
+
+func requireFromSNS[T any](t *testing.T, kind pubsub.Kind[T], message string, want T) {
+	t.Helper()
+	got, err := fromSNS(kind, string(kind), message)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+}
+
+func TestRouteOpensAnEnvelopeOfSNS(t *testing.T) {
+	type order struct {
+		Type, Message string
+		Number        int
+	}
+	requireFromSNS(t, "", `{"Number":17}`, order{Number: 17})
+	requireFromSNS(t, "", `{"Number":17}`, &order{Number: 17})
+	requireFromSNS(t, "", `[17]`, []int{17})
+	requireFromSNS(t, "", `17`, *big.NewInt(17))
+	requireFromSNS(t, "paid", `{"Message":"hi"}`, struct{ Message string }{"hi"})
+
+	_, err := fromSNS[order]("", "", "no JSON")
+	require.ErrorContains(t, err, "cannot read the body")
+	for _, route := range []pubsub.Kind[order]{"", "paid"} {
+		_, err = fromSNS(route, "shipped", "{}")
+		require.ErrorContains(t, err, `unknown kind "shipped"`)
+	}
+}
+
+func TestRouteForEnvelopesGetsTheEnvelope(t *testing.T) {
+	requireFromSNS(t, "", "text", struct{}{})
+	requireFromSNS(t, "", "text", struct{ TopicARN, Own string }{TopicARN: "arn"})
+	requireFromSNS(t, "", "text", struct {
+		Text string `json:"message,omitempty"`
+	}{"text"})
+	got, err := fromSNS[map[string]any]("", "paid", "{}")
+	require.NoError(t, err)
+	require.Equal(t, "{}", got["Message"])
 }

@@ -1,0 +1,119 @@
+package pubsub_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+type wrappedReceiver struct{ pubsub.Receiver }
+
+func (q wrappedReceiver) Unwrap() pubsub.Receiver { return q.Receiver }
+
+func TestDescribeFollowsWrappers(t *testing.T) {
+	q := newFIFOQueue(t, memsqs.Config{Name: "a.fifo"})
+	q.Close()
+	for _, way := range []any{q, struct{ *memsqs.FIFOQueue }{q}, traced{traced{q}}, wrappedReceiver{q}} {
+		d := pubsub.Describe(way)
+		require.True(t, d.FIFO)
+		require.Equal(t, "a.fifo", d.Name())
+		require.NotNil(t, d.Local)
+		require.ErrorIs(t, d.Err(), memsqs.ErrClosed)
+	}
+	circle := new(traced)
+	circle.Sender = circle
+	for _, opaque := range []any{struct{ pubsub.Sender }{q}, traced{}, circle} {
+		d := pubsub.Describe(opaque)
+		require.False(t, d.FIFO)
+		require.Nil(t, d.Local)
+		require.NoError(t, d.Err())
+		settings, err := d.Settings(t.Context())
+		require.NoError(t, err)
+		require.Zero(t, settings)
+	}
+}
+
+func TestSendingToANilQueue(t *testing.T) {
+	var none *memsqs.FIFOQueue
+	bad := memsqs.SendInput{Body: "\x00"}
+	for _, q := range []pubsub.Sender{nil, none, struct{ *memsqs.Queue }{}, struct{ memsqs.AnyQueue }{}, traced{none}, (*traced)(nil)} {
+		_, err := (&pubsub.Publisher{Queue: q}).Publish(t.Context(), bad)
+		require.ErrorIs(t, err, memsqs.ErrMissingParameter)
+		topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: q}}}
+		require.ErrorIs(t, topic.Publish(t.Context(), bad), memsqs.ErrMissingParameter)
+		topic.Subscriptions[0] = pubsub.Subscription{Queue: newQueue(t, memsqs.Config{}), DeadLetter: q}
+		require.ErrorIs(t, topic.Publish(t.Context(), bad), memsqs.ErrInvalidMessageContents)
+	}
+	topic := pubsub.FIFOTopic{Subscriptions: []pubsub.FIFOSubscription{{Queue: none, DeadLetter: none}}}
+	require.ErrorIs(t, topic.Publish(t.Context(), bad), memsqs.ErrMissingParameter)
+}
+
+func TestJudge(t *testing.T) {
+	q, other := newQueue(t, memsqs.Config{}), errors.New("other")
+	invalid := &memsqs.Error{Code: memsqs.ErrInvalidParameterValue}
+	for want, errs := range map[pubsub.Verdict][]error{
+		0:                 {nil},
+		pubsub.TryAgain:   {other, verdict{invalid, true}, &memsqs.Error{Code: memsqs.ErrQueueFull}, &memsqs.Error{Code: memsqs.ErrTooManyInFlight}},
+		pubsub.BadMessage: {invalid, verdict{invalid, false}, fmt.Errorf("schema: %w", memsqs.ErrInvalidMessageContents)},
+		pubsub.Denied:     {verdict{other, false}},
+		pubsub.QueueGone:  {&memsqs.Error{Code: memsqs.ErrClosed}},
+	} {
+		for _, err := range errs {
+			require.Equal(t, want, pubsub.Describe(q).Judge(err), err)
+		}
+	}
+	q.CloseWithError(other)
+	require.Equal(t, pubsub.QueueGone, pubsub.Describe(traced{q}).Judge(other))
+}
+
+// A telling queue answers after a second, with the number of the request as its MaxReceiveCount.
+type telling struct {
+	requests int
+	err      error
+}
+
+func (q *telling) Settings(context.Context) (pubsub.Settings, error) {
+	time.Sleep(time.Second)
+	q.requests++
+	return pubsub.Settings{Retention: time.Minute, MaxReceiveCount: q.requests}, q.err
+}
+
+type ownRetention struct{ *telling }
+
+func (ownRetention) Retention(context.Context) (time.Duration, error) { return time.Hour, nil }
+
+func TestSettingsOfADistantQueueAreRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := new(telling)
+		d := pubsub.Describe(ownRetention{q})
+		expect := func(after time.Duration, request int, failure error) {
+			time.Sleep(after)
+			s, err := d.Settings(t.Context())
+			assert.Equal(t, failure, err)
+			assert.Equal(t, pubsub.Settings{Retention: time.Hour, MaxReceiveCount: request}, s)
+		}
+		var all sync.WaitGroup
+		for range 5 {
+			all.Go(func() { expect(0, 1, nil) })
+		}
+		all.Wait()
+		q.err = errThrottled
+		expect(9*time.Minute, 1, nil)
+		expect(time.Minute, 1, q.err)
+		q.err = verdict{errors.New("denied"), false}
+		expect(10*time.Second, 1, q.err)
+		q.err = nil
+		expect(9*time.Minute, 1, nil)
+		expect(time.Minute, 4, nil)
+	})
+}
