@@ -22,7 +22,10 @@ func (d Description) Judge(err error) Verdict {
 	if err == nil {
 		return 0
 	}
-	says, knows := errors.AsType[retryable](err)
+	says, knows := errors.AsType[interface {
+		error
+		Retryable() bool
+	}](err)
 	_, refused := errors.AsType[*memsqs.Error](err)
 	refused = refused || errors.Is(err, memsqs.ErrInvalidParameterValue) ||
 		errors.Is(err, memsqs.ErrMissingParameter) || errors.Is(err, memsqs.ErrInvalidMessageContents)
