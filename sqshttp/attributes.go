@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/internal/query"
 )
 
@@ -103,6 +104,9 @@ func (c *call) compareAttributes(q *queue, values map[string]string) error {
 	now := c.attributes(q, &cfg, others)
 	if err := c.server.apply(values, &cfg, q.FIFO(), others); err != nil {
 		return err
+	}
+	if fault.Adopt(q, cfg) {
+		return nil
 	}
 	wanted := c.attributes(q, &cfg, others)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
