@@ -227,12 +227,28 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
+// built is the program, which all tests share.
+var built struct {
+	sync.Once
+	dir    string
+	output []byte
+	err    error
+}
+
+func TestMain(m *testing.M) {
+	m.Run()
+	os.RemoveAll(built.dir)
+}
+
 // build builds the program.
 func build(t *testing.T) (path string) {
-	program := filepath.Join(t.TempDir(), "memsqs")
-	out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return program
+	built.Do(func() {
+		if built.dir, built.err = os.MkdirTemp("", "memsqs"); built.err == nil {
+			built.output, built.err = exec.Command("go", "build", "-ldflags=-w", "-o", built.dir, ".").CombinedOutput()
+		}
+	})
+	require.NoError(t, built.err, "%s", built.output)
+	return filepath.Join(built.dir, "memsqs")
 }
 
 // On a signal, receives that wait return, and the program exits with status 0.

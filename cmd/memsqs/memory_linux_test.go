@@ -118,7 +118,15 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		t.Skip("sends hundreds of megabytes")
 	}
 	program := build(t)
-	t.Run("huge batches", func(t *testing.T) {
+	long := func(name string, trial func(*testing.T)) {
+		t.Run(name, func(t *testing.T) {
+			if os.Getenv("MEMSQS_CI") == "" {
+				t.Skip("a smaller trial would not reach the limit; set MEMSQS_CI=1")
+			}
+			trial(t)
+		})
+	}
+	long("huge batches", func(t *testing.T) {
 		s := startSmall(t, program)
 		sent := s.send(500, 100<<10)
 		require.InDelta(t, 400, sent, 99)
@@ -131,7 +139,7 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.Equal(t, 8, s.repeat(8, "", same(string(form)), "You have sent 200000."))
 		require.Equal(t, sent, s.drain())
 	})
-	t.Run("queues", func(t *testing.T) {
+	long("queues", func(t *testing.T) {
 		s := startSmall(t, program, "-control")
 		name := func(i int) string { return fmt.Sprintf(`{"QueueName":"%d"}`, i) }
 		require.Equal(t, 50_000-2729, s.repeat(50_000, "CreateQueue", name, "The server has 2730 queues"))
@@ -156,7 +164,7 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		publish := same("Action=Publish" + topic + "&Message=" + strings.Repeat("m", 200_000))
 		require.InDelta(t, 3, s.repeat(100, "", publish, "MessageId"), 2)
 	})
-	t.Run("long polls", func(t *testing.T) {
+	long("long polls", func(t *testing.T) {
 		s := startSmall(t, program, "-queue", "empty", "-manual-clock")
 		sent := s.send(500, 100<<10)
 		replies := make(chan string, 3000)
@@ -175,7 +183,7 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.Equal(t, sent, s.drain())
 		require.Eventually(t, func() bool { return s.send(1, 1<<20) == 1 }, time.Minute, 100*time.Millisecond)
 	})
-	t.Run("stored bodies for many waiting receives", func(t *testing.T) {
+	long("stored bodies for many waiting receives", func(t *testing.T) {
 		s := startSmall(t, program, "-data", filepath.Join(t.TempDir(), "queues.db"))
 		require.Equal(t, 1, s.send(1, 1)) // earlier receives say nothing about the next sizes
 		require.Equal(t, 1, s.drain())
@@ -184,10 +192,10 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		require.Equal(t, 32, s.repeat(32, "ReceiveMessage", receive, "MessageId"))
 	})
 	file := filepath.Join(t.TempDir(), "queues.db")
-	t.Run("filling a file", func(t *testing.T) {
+	long("filling a file", func(t *testing.T) {
 		require.Equal(t, 150, startSmall(t, program, "-data", file, "-control").send(150, 1<<20))
 	})
-	t.Run("draining it after a kill", func(t *testing.T) {
+	long("draining it after a kill", func(t *testing.T) {
 		require.Equal(t, 150, startSmall(t, program, "-data", file, "-control").drain())
 	})
 }
