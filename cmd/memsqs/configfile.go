@@ -94,6 +94,9 @@ func (c *config) readFiles() error {
 func (c *config) addConfig(f jsonFile) error {
 	root, err := f.parse()
 	if err == nil {
+		for _, n := range root.members { // a repeated queue or topic is an error
+			c.dropRepeats(n)
+		}
 		err = checkConfig(root)
 	}
 	if err != nil {
@@ -104,7 +107,6 @@ func (c *config) addConfig(f jsonFile) error {
 		}
 		return err
 	}
-	c.warnOfRepeats(root)
 	for _, n := range root.members {
 		if strings.HasPrefix(n.name, topicKey) {
 			c.topics = append(c.topics, n)
@@ -124,8 +126,8 @@ func (c *config) addQueue(q *node) {
 	}
 }
 
-func (c *config) warnOfRepeats(root *node) {
-	for _, n := range root.repeated() {
+func (c *config) dropRepeats(root *node) {
+	for _, n := range root.dropRepeats() {
 		c.warnf("%s: %q is there twice; the last value counts", n.place, n.name)
 	}
 }
@@ -190,7 +192,7 @@ func (c *config) addKeys(f jsonFile) error {
 	if len(root.members) == 0 {
 		return root.errorf("it must be an object with at least one access key")
 	}
-	c.warnOfRepeats(root)
+	c.dropRepeats(root)
 	c.keys = make(map[string]string)
 	for _, n := range root.members {
 		switch name := strings.ToLower(strings.ReplaceAll(n.name, "_", "")); {

@@ -115,12 +115,37 @@ func TestSeveralConfigurationFiles(t *testing.T) {
 	require.Equal(t, `{"Attributes":{"DelaySeconds":"4","VisibilityTimeout":"2"}}`, body)
 }
 
+func TestLastValueCountsAtAnyDepth(t *testing.T) {
+	c := start(t, "-control", "-config", writeConfig(t, `{"b": {}, "c": {},
+		"a": {"Tags": 1, "Tags": {"old": "1"}, "Tags": {"new": "2"},
+			"Policy": {"Statement": [{}, {"Sid": 1, "Sid": "s", "n": 12345678901234567890}]}},
+		"topic:t": {"SignatureVersion": 9, "SignatureVersion": 2,
+			"Subscriptions": {"c": {}}, "Subscriptions": {
+				"a": {"FilterPolicy": {"k": [1]}}, "a": {},
+				"b": {"RawMessageDelivery": true, "FilterPolicyScope": "MessageBody", "FilterPolicy": {"$or": [{"j": [1]},
+					{"k": [1, {"prefix": "x", "prefix": "y"}]}]}}
+	}}}`))
+	for _, repeat := range []string{`:2: "Tags"`, `:3: "Sid"`, `:4: "SignatureVersion"`, `:5: "Subscriptions"`, `:6: "a"`, `:8: "prefix"`} {
+		require.Contains(t, c.output, repeat+" is there twice; the last value counts")
+	}
+	_, body := c.call(t, "ListQueueTags", `{"QueueUrl":"a"}`)
+	require.Equal(t, `{"Tags":{"new":"2"}}`, body)
+	_, body = c.call(t, "GetQueueAttributes", `{"QueueUrl":"a","AttributeNames":["Policy"]}`)
+	require.Contains(t, body, `[{},{\"Sid\":\"s\",\"n\":12345678901234567890}]`)
+	require.NoError(t, c.publish("t", `{"k": "x"}`))
+	require.NoError(t, c.publish("t", `{"k": "y"}`))
+	require.Len(t, c.delivered(t, "a"), 2)
+	require.Equal(t, []string{`{"k": "y"}`}, c.delivered(t, "b"))
+	require.Empty(t, c.delivered(t, "c"))
+}
+
 // Each error has a line, and JSON means what it means to package json.
 func FuzzFiles(f *testing.F) {
 	for text := range badFiles {
 		f.Add([]byte(text))
 	}
 	f.Add([]byte(`{"a": {"Tags": {"#": "/*\\"}}, "topic:b": {}, "c": null}`))
+	f.Add([]byte(`{"a": {"Policy": [[], [1 , {"b": 1, "b": [{}]}], ","]}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		file := jsonFile{"file", toUTF8(text)}
 		for _, err := range []error{new(config).addConfig(file), new(config).addKeys(file)} {

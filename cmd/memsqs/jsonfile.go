@@ -15,10 +15,11 @@ import (
 
 // A node is a JSON value in a file that a person has written.
 type node struct {
-	place   string // of its name, as in queues.json:3
-	name    string // in the enclosing object
-	text    json.RawMessage
-	members []*node // of an object, in the order of the file
+	place    string // of its name, as in queues.json:3
+	name     string // in the enclosing object
+	text     json.RawMessage
+	members  []*node // of an object, in the order of the file
+	elements []*node // of an array
 }
 
 func (n *node) isObject() bool { return n.text[0] == '{' }
@@ -35,18 +36,28 @@ func (n *node) member(name string) *node {
 	return nil
 }
 
-// repeated returns the members below n whose name has appeared before in the same object.
-func (n *node) repeated() []*node {
-	var all []*node
-	seen := make(map[string]bool)
+// dropRepeats keeps only the last member of each name, at any depth. It returns the members that
+// have replaced another.
+func (n *node) dropRepeats() (repeats []*node) {
+	last := make(map[string]*node)
 	for _, m := range n.members {
-		if seen[m.name] {
-			all = append(all, m)
+		if last[m.name] != nil {
+			repeats = append(repeats, m)
 		}
-		seen[m.name] = true
-		all = append(all, m.repeated()...)
+		last[m.name] = m
 	}
-	return all
+	n.members = slices.DeleteFunc(n.members, func(m *node) bool { return last[m.name] != m })
+	for _, m := range slices.Concat(n.members, n.elements) {
+		repeats = append(repeats, m.dropRepeats()...)
+	}
+	if len(repeats) > 0 { // the server gets a policy as text; a map keeps the last value
+		var value any
+		d := json.NewDecoder(bytes.NewReader(n.text))
+		d.UseNumber()
+		d.Decode(&value)
+		n.text, _ = json.Marshal(value)
+	}
+	return repeats
 }
 
 // errorf returns an error that begins with the place of n.
@@ -145,12 +156,15 @@ func (f jsonFile) parse() (*node, error) {
 // next reads a value whose name is at an offset. The text is valid JSON, so d cannot fail.
 func (f jsonFile) next(d *json.Decoder, name string, offset int) *node {
 	n := &node{place: f.place(offset), name: name}
-	start := len(f.text) - len(bytes.TrimLeft(f.text[d.InputOffset():], jsonSpace+":"))
-	if f.text[start] != '{' {
+	start := len(f.text) - len(bytes.TrimLeft(f.text[d.InputOffset():], jsonSpace+":,"))
+	if f.text[start] != '{' && f.text[start] != '[' {
 		d.Decode(&n.text)
 		return n
 	}
 	d.Token()
+	for f.text[start] == '[' && d.More() {
+		n.elements = append(n.elements, f.next(d, "", offset))
+	}
 	for d.More() {
 		name, _ := d.Token()
 		n.members = append(n.members, f.next(d, name.(string), int(d.InputOffset())))
