@@ -25,6 +25,12 @@ class Boto3(unittest.TestCase):
     def test_protocol(self):
         self.assertEqual(sqs.meta.service_model.metadata["protocol"], "query")
 
+    def test_caller_identity(self):
+        sts = boto3.client("sts", endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
+        self.assertEqual(sts.get_caller_identity()["Account"], "000000000000")
+        with self.assertRaisesRegex(sts.exceptions.ClientError, "does not serve the STS action"):
+            sts.get_session_token()
+
     def test_message_arrives_with_its_attributes(self):
         url = create("attributes")
         body = "hello \U0001f426 <&>\r\n\t\"'"

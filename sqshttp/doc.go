@@ -31,8 +31,8 @@
 // since the end of 2023, and the older Query protocol. Errors have the codes, the status and, where
 // it is known, the text of SQS. A call that the server refuses has changed nothing.
 //
-// Package snshttp adds topics of Amazon SNS. Clients of other AWS services get an error that says
-// what the server has.
+// Package snshttp adds topics of Amazon SNS. Of AWS STS, the server answers GetCallerIdentity.
+// Clients of other AWS services get an error that says what the server has.
 //
 // When a client disconnects during a receive, its messages become visible again at once. If the
 // receive has a receive request attempt id, they stay in flight, so that the client can repeat the

@@ -21,7 +21,7 @@ type call struct {
 	*http.Request
 	server    *Server
 	id        string
-	service   string // as signatures name it: "sqs", "sns", or one that the server refuses
+	service   string // as signatures name it: "sqs", "sns", "sts", or one that the server refuses
 	operation string
 	region    string // of the client
 	origin    string // of the web page that makes the request, if it is in AllowedOrigins

@@ -32,8 +32,11 @@ func (c *call) doQuery() (any, error) {
 	if !hasAction {
 		return nil, noAction.errorf("The request must contain the parameter Action.")
 	}
-	if c.service == "sns" {
+	switch c.service {
+	case "sns":
 		return c.doSNS(form)
+	case "sts":
+		return c.doSTS()
 	}
 	do := operations[c.operation]
 	if version, ok := form.Get("Version"); do == nil && ok && version != "2012-11-05" {
@@ -48,8 +51,11 @@ func (c *call) doQuery() (any, error) {
 
 func (c *call) queryResponse(out any, refused *apiError) *http.Response {
 	protocol := query.SQS
-	if c.service == "sns" {
+	switch c.service {
+	case "sns":
 		protocol = query.SNS
+	case "sts":
+		protocol = query.STS
 	}
 	status := http.StatusOK
 	var e *query.Error

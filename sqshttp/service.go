@@ -19,6 +19,7 @@ func (s *Server) Mount(sns service.Service) error {
 		Region:       s.opts.Region,
 		Account:      s.opts.Account,
 		Logger:       s.opts.Logger,
+		Relaxed:      s.opts.Relaxed,
 		Now:          s.now,
 		Plan:         &s.plan,
 		Queue:        s.Queue,
@@ -40,7 +41,8 @@ func (s *Server) mounted() service.Service {
 	return nil
 }
 
-// serviceOf returns the service that a form is for. Both have AddPermission and RemovePermission.
+// serviceOf returns the service that a form is for. SQS and SNS both have AddPermission and
+// RemovePermission.
 func (c *call) serviceOf(form *query.Form) string {
 	version, _ := form.Get("Version")
 	_, hasTopic := form.Get("TopicArn")
@@ -49,7 +51,19 @@ func (c *call) serviceOf(form *query.Form) string {
 	if hasTopic && strings.HasSuffix(c.operation, "Permission") || !isSQS && (version == "2010-03-31" || sns != nil && sns.Has(c.operation)) {
 		return "sns"
 	}
+	if c.operation == "GetCallerIdentity" || !isSQS && version == "2011-06-15" {
+		return "sts"
+	}
 	return "sqs"
+}
+
+// doSTS tells set-up tools the account, which they need for ARNs.
+func (c *call) doSTS() (any, error) {
+	if c.operation != "GetCallerIdentity" {
+		return nil, c.notServed("the STS action", c.operation)
+	}
+	account := c.server.opts.Account
+	return struct{ Arn, UserId, Account string }{"arn:aws:iam::" + account + ":user/memsqs", account, account}, nil
 }
 
 func (c *call) doSNS(form *query.Form) (any, error) {
@@ -87,7 +101,7 @@ func (c *call) doSNS(form *query.Form) (any, error) {
 // service or the operation. Tools such as Postman sign calls of SQS with any name.
 func (c *call) otherService() string {
 	_, name := credentialOf(c.Request).scope()
-	if name == "sqs" || name == "sns" || c.service == "sns" || operations[c.operation] != nil {
+	if name == "sqs" || name == "sns" || c.service != "sqs" || operations[c.operation] != nil {
 		return ""
 	}
 	return name

@@ -17,11 +17,15 @@ type Protocol int
 const (
 	SQS Protocol = iota // lists and maps are flat, as in Tag.1.Key
 	SNS                 // lists have members and maps have entries, as in Tags.member.1.Key
+	STS                 // only for replies without lists and maps
 )
 
 func (p Protocol) namespace() string {
-	if p == SNS {
+	switch p {
+	case SNS:
 		return "http://sns.amazonaws.com/doc/2010-03-31/"
+	case STS:
+		return "https://sts.amazonaws.com/doc/2011-06-15/"
 	}
 	return "http://queue.amazonaws.com/doc/2012-11-05/"
 }

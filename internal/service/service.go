@@ -57,6 +57,7 @@ type Call struct {
 type Host struct {
 	Region  string
 	Account string
+	Relaxed bool
 	Logger  *slog.Logger
 	Now     func() time.Time
 	Plan    *fault.Plan // the service applies it to its operations
