@@ -13,6 +13,7 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/snsenvelope"
 	"github.com/memsqs/memsqs/internal/snsfilter"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // A delivery has the messages that one subscription still has to get, in order.
@@ -90,8 +91,14 @@ func (c *call) filter(t *topic, p *publication) (selected []int) {
 		}
 		if s.filter == nil || s.filter.Match(input()) {
 			selected = append(selected, i)
-		} else if log := c.host.Logger; log.Enabled(c.ctx, slog.LevelDebug) {
-			log.DebugContext(c.ctx, "a filter dropped a message", "topic", t.name, "queue", s.queue, "id", p.MessageId,
+			continue
+		}
+		level := slog.LevelDebug
+		if input().Malformed { // a mistake of the publisher, not a choice of the subscriber
+			level = slog.LevelWarn
+		}
+		if log := c.host.Logger; log.Enabled(c.ctx, level) {
+			log.Log(c.ctx, level, "a filter dropped a message", "topic", t.name, "queue", s.queue, "id", p.MessageId,
 				"scope", s.Settings.get("FilterPolicyScope"), "reason", s.filter.Explain(input()))
 		}
 	}
@@ -158,8 +165,9 @@ func (c *call) deadLetter(d *delivery, reason error) error {
 
 // isFinal reports whether a queue would refuse a message again. SNS calls that a client-side error.
 func isFinal(err error) bool {
-	if refused, ok := errors.AsType[*memsqs.Error](err); ok {
-		return refused.Code != memsqs.ErrQueueFull
+	// The verdict must not look at the queue: one that a disk error has closed can open again.
+	if v := (pubsub.Description{}).Judge(err); v == pubsub.BadMessage || v == pubsub.QueueGone {
+		return true
 	}
 	code := codeOnDemand(err)
 	return strings.Contains(code, "AccessDenied") || code == "QueueDoesNotExist"
@@ -180,6 +188,7 @@ func (c *call) send(queue string, messages []memsqs.SendInput) []error {
 	if (standard || fifo) && limit == nil {
 		// This queue neither waits nor fails on demand. So it gets the messages even when the
 		// client has left, and no message of a batch can overtake one that must be sent again.
+		// A wrapper must not come here, because it can override Send alone.
 		ctx = context.WithoutCancel(ctx)
 		_, err := q.SendBatch(ctx, messages)
 		errs := make([]error, len(messages))
@@ -191,6 +200,9 @@ func (c *call) send(queue string, messages []memsqs.SendInput) []error {
 		}
 		if err == nil {
 			return errs
+		}
+		if !errors.Is(err, memsqs.ErrBatchTooLong) {
+			return []error{err}
 		}
 	}
 	_, err := q.Send(ctx, messages[0])

@@ -1,7 +1,9 @@
 package snshttp_test
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -75,6 +77,78 @@ func TestDeadLetterQueue(t *testing.T) {
 	c.Queue("dead").Close()
 	c.call("Publish", message("never fits")...)
 	assert.Contains(t, c.log.String(), `level=WARN msg="a message could not be delivered, and is dropped" topic=t queue=q`)
+}
+
+func TestMalformedAttributeIsDroppedWithAWarning(t *testing.T) {
+	c := newTopic(t, "t")
+	c.subscribe("all")
+	c.subscribe("q", "FilterPolicy", `{"other": [{"exists": false}]}`)
+	numbers := []string{"0.5", "5e-1", ".5", "5.", "-.5", "5.e1"}
+	for _, n := range numbers {
+		c.call("Publish", withAttribute(n, "n", "Number", n)...)
+	}
+	assert.Equal(t, numbers, c.bodies("all"))
+	c.call("Publish", withAttribute("a", "l", "String.Array", "not-json")...)
+	assert.Equal(t, numbers[:2], c.bodies("q"))
+	assert.Equal(t, 5, strings.Count(c.log.String(), `level=WARN msg="a filter dropped a message"`))
+}
+
+// A failingQueue overrides only Send.
+type failingQueue struct {
+	memsqs.AnyQueue
+	err error
+}
+
+func (q *failingQueue) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	if q.err != nil {
+		return memsqs.SendResult{}, q.err
+	}
+	return q.AnyQueue.Send(ctx, in)
+}
+
+type temporary struct{ error }
+
+func (e temporary) Unwrap() error { return e.error }
+func (temporary) Retryable() bool { return true }
+
+// If the queue or the dead-letter queue fails, so does the publish, and a retry delivers. Only a
+// message that can never arrive is dropped, with a warning.
+func TestNoMessageIsLostSilently(t *testing.T) {
+	for failure, final := range map[error]bool{
+		errors.New("disk"):                                                false,
+		context.DeadlineExceeded:                                          false,
+		fmt.Errorf("wrapped: %w", memsqs.ErrQueueFull):                    false,
+		&memsqs.Error{Code: fmt.Errorf("quota: %w", memsqs.ErrQueueFull)}: false,
+		&memsqs.Error{Code: memsqs.ErrTooManyInFlight}:                    false,
+		temporary{&memsqs.Error{Code: memsqs.ErrInvalidParameterValue}}:   false,
+		fmt.Errorf("schema: %w", memsqs.ErrInvalidMessageContents):        true,
+		fmt.Errorf("wrapped: %w", memsqs.ErrClosed):                       true,
+	} {
+		for topic, message := range map[string]func(string) []string{"t": func(s string) []string { return message(s) }, "t.fifo": ordered} {
+			for _, subscription := range [][]string{to("q"), to("missing", "RedrivePolicy", redriveTo("q"))} {
+				c := newTopic(t, topic)
+				q := &failingQueue{memsqstest.NewQueue(t, memsqs.Config{Name: "q"}), failure}
+				require.NoError(t, c.Add(q))
+				c.call("Subscribe", subscription...)
+				messages := batch(message("a"), message("b"))
+				_, err := c.try("PublishBatch", messages...)
+				require.Equal(t, final, err == nil, failure)
+				if q.err = nil; final {
+					assert.Equal(t, 2, strings.Count(c.log.String(), `level=WARN msg="a message could not be delivered`), failure)
+				} else {
+					c.call("PublishBatch", messages...)
+					assert.Len(t, c.bodies("q"), 2, failure)
+				}
+			}
+		}
+	}
+}
+
+func TestQueueClosedByAFailureFailsThePublish(t *testing.T) {
+	c := newTopic(t, "t")
+	c.subscribe("q")
+	c.Queue("q").(*memsqs.Queue).CloseWithError(errors.New("disk on fire"))
+	c.refused("disk on fire", "Publish", message("a")...)
 }
 
 func TestFullQueueFailsThePublish(t *testing.T) {

@@ -159,10 +159,20 @@ func (m *message) checkAttributes(prefix string) error {
 		case base != "Binary" && len(a.BinaryValue) > 0:
 			return refuse("The message attribute '%s' with type '%s' must use field 'String'.", name, a.DataType)
 		case base == "Number" && !text.IsNumber(a.StringValue):
-			return refuse("Could not cast message attribute '%s' value to number.", name)
+			return numberError(name, a.StringValue)
 		case text.IndexDisallowed(label+" "+a.StringValue) >= 0, strings.ContainsFunc(a.StringValue, func(r rune) bool { return r > 0xFFFF }):
 			return invalid("The message attribute '%s' can only contain #x9, #xA, #xD, #x20 to #xD7FF and #xE000 to #xFFFD.", name)
 		}
 	}
 	return nil
+}
+
+func numberError(name, value string) error {
+	switch n, _ := text.ParseNumber(value); {
+	case n.TooPrecise():
+		return parameterValueInvalid.errorf("Message attribute '%s' number value [%.200s] must have less than 38 precision digits.", name, value)
+	case n.OutOfRange():
+		return parameterValueInvalid.errorf("Message attribute '%s' number value [%.200s] scale must be 10^-128 and 10^126.", name, value)
+	}
+	return parameterValueInvalid.errorf("Could not cast message attribute '%s' value to number.", name)
 }

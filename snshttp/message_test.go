@@ -47,3 +47,14 @@ func TestMessageStructure(t *testing.T) {
 	assert.Equal(t, []string{"a", `{"a":1}`, "7"}, c.bodies("q"))
 	assert.Equal(t, []string{`{"a":1}`}, c.bodies("filtered"))
 }
+
+func TestRefusedNumbers(t *testing.T) {
+	c := newTopic(t, "t")
+	for number, want := range map[string]string{
+		"1e126": "[1e126] scale must be 10^-128 and 10^126.", "0e-129": "scale must be", "NaN": "Could not cast",
+		"1." + strings.Repeat("0", 100): "must have less than 38 precision digits.",
+	} {
+		c.refused(want, "Publish", withAttribute("a", "n", "Number", number)...)
+		c.refused(want, "PublishBatch", batch(message("a"), withAttribute("a", "n", "Number", number))...)
+	}
+}

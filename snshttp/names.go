@@ -2,6 +2,8 @@ package snshttp
 
 import (
 	"encoding/base64"
+	"net/url"
+	"path"
 	"slices"
 	"strings"
 )
@@ -42,6 +44,15 @@ func queueInARN(arn string) string {
 		return ""
 	}
 	return part[5]
+}
+
+// queueInURL returns the name at the end of a queue URL, or "".
+func queueInURL(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || !isName(path.Base(u.Path), 80) {
+		return ""
+	}
+	return path.Base(u.Path)
 }
 
 // page returns up to 100 of the sorted names. The token for the next page is the last name of this

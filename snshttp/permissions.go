@@ -25,6 +25,47 @@ var actions = strings.Fields(`AddPermission DeleteTopic GetDataProtectionPolicy 
 	ListSubscriptionsByTopic ListTagsForResource Publish PutDataProtectionPolicy Receive RemovePermission
 	SetTopicAttributes Subscribe TagResource UntagResource`)
 
+const outOfScope = "Policy statement action out of service scope!"
+
+// oneOrMany is a list in a policy, where a single value can stand alone.
+type oneOrMany[T any] []T
+
+func (l *oneOrMany[T]) UnmarshalJSON(text []byte) error {
+	if text[0] != '[' && text[0] != 'n' {
+		text = fmt.Appendf(nil, "[%s]", text)
+	}
+	*l = nil // of a repeated key, the last value counts
+	return json.Unmarshal(text, (*[]T)(l))
+}
+
+// policyProblem returns the text with which AWS refuses an access policy, and the cure, or "".
+func policyProblem(text string) string {
+	var policy struct {
+		Statement oneOrMany[struct{ Action oneOrMany[string] }]
+	}
+	if text != "" && (json.Unmarshal([]byte(text), &policy) != nil || len(policy.Statement) == 0) {
+		return "Policy Error: null. It must be a JSON object with at least one valid Statement."
+	}
+	for _, s := range policy.Statement {
+		for _, action := range s.Action {
+			if !slices.ContainsFunc(actions, func(a string) bool { return strings.EqualFold("sns:"+a, action) }) {
+				return fmt.Sprintf("%s Replace %.100q with actions of a topic, such as sns:Publish.", outOfScope, action)
+			}
+		}
+	}
+	return ""
+}
+
+func (c *call) checkPolicy(text string) error {
+	if err := c.checkLength("Policy", text, maxDocument); err != nil {
+		return err
+	}
+	if problem := policyProblem(text); problem != "" {
+		return c.invalidAttribute("%s", problem)
+	}
+	return nil
+}
+
 type permissionInput struct {
 	TopicArn, Label          string
 	AWSAccountId, ActionName []string
@@ -36,7 +77,7 @@ func (c *call) addPermission(in *permissionInput) (any, error) {
 	}
 	for _, action := range in.ActionName {
 		if !slices.Contains(actions, action) {
-			return nil, invalid("Policy statement action out of service scope!")
+			return nil, invalid(outOfScope)
 		}
 	}
 	list := func(format string, values []string) string { // a single value stands alone
@@ -66,24 +107,26 @@ func (c *call) setStatement(in *permissionInput, statement json.RawMessage) erro
 		if err := json.Unmarshal([]byte(c.policy(t)), &policy); err != nil {
 			return err
 		}
-		all := []json.RawMessage{}
-		if s := policy["Statement"]; s != nil && json.Unmarshal(s, &all) != nil { // a single one
-			all = append(all, s)
-		}
+		var all oneOrMany[json.RawMessage]
+		json.Unmarshal(policy["Statement"], &all) // a stored policy can have none
 		hasLabel := func(s json.RawMessage) bool {
 			var id struct{ Sid string }
 			return json.Unmarshal(s, &id) == nil && id.Sid == in.Label
 		}
-		switch {
-		case statement == nil:
-			all = slices.DeleteFunc(all, hasLabel)
-		case slices.ContainsFunc(all, hasLabel):
+		switch i := slices.IndexFunc(all, hasLabel); {
+		case i < 0 && statement == nil, i >= 0 && sameJSON(string(all[i]), string(statement)):
+			return nil
+		case i < 0:
+			all = append(all, statement)
+		case statement != nil:
 			return invalid("Statement already exists")
 		default:
-			all = append(all, statement)
+			if all = slices.DeleteFunc(all, hasLabel); len(all) == 0 {
+				return invalid("%.100s Reason: Policy must include at least one statement", in.Label)
+			}
 		}
 		policy["Statement"] = []byte(toJSON(all))
-		return c.configureTopic(t, settings{"Policy": toJSON(policy)})
+		return c.configureTopic(t, settings{"Policy": toJSON(policy)}, true) // the other statements stay as they are
 	})
 }
 

@@ -74,6 +74,10 @@ type call struct {
 	ctx context.Context
 }
 
+// leniency is a parameter that SNS does not have. It admits the policies that a store can have but
+// AWS refuses. The command memsqs needs it, so that configuration files with them load.
+type leniency struct{ MemsqsLenient bool }
+
 // operations are the operations of SNS that the server has. Those without output return nil.
 var operations = map[string]func(*call) (any, error){
 	"Publish":      operation((*call).publish),

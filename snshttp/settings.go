@@ -48,15 +48,17 @@ func (s settings) with(changes settings, check func(name, value string) (string,
 // equal reports whether two settings mean the same. The layout of JSON makes no difference.
 func (s settings) equal(other settings) bool {
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(s)), maps.Keys(other)) {
-		if s.get(name) == other.get(name) {
-			continue
-		}
-		var a, b map[string]any
-		if cmp.Or(json.Unmarshal([]byte(s[name]), &a), json.Unmarshal([]byte(other[name]), &b)) != nil || !reflect.DeepEqual(a, b) {
+		if s.get(name) != other.get(name) && !sameJSON(s[name], other[name]) {
 			return false
 		}
 	}
 	return true
+}
+
+// sameJSON reports whether two texts are equal JSON objects.
+func sameJSON(a, b string) bool {
+	var x, y map[string]any
+	return cmp.Or(json.Unmarshal([]byte(a), &x), json.Unmarshal([]byte(b), &y)) == nil && reflect.DeepEqual(x, y)
 }
 
 // oneOf returns the choice that a value spells, in any case.
@@ -76,9 +78,11 @@ func (c *call) checkLength(name, value string, limit int) error {
 	return nil
 }
 
+const maxDocument = 30 << 10
+
 // checkDocument refuses a value that is neither empty nor a JSON object of up to 30 KiB.
 func (c *call) checkDocument(name, value string) error {
-	if err := c.checkLength(name, value, 30<<10); err != nil || value == "" {
+	if err := c.checkLength(name, value, maxDocument); err != nil || value == "" {
 		return err
 	}
 	var object map[string]json.RawMessage

@@ -44,13 +44,20 @@ func (b *backend) restore(key string, text []byte) error {
 		return errors.New("the server has another topic with this name")
 	case !isSubscription:
 		b.topics[name] = new(newTopic(name))
-		return json.Unmarshal(text, b.topics[name])
+		err := json.Unmarshal(text, b.topics[name])
+		if problem := policyProblem(b.topics[name].Settings["Policy"]); problem != "" {
+			b.host.Logger.Warn("Amazon SNS would refuse a stored Policy", "topic", name, "reason", problem)
+		}
+		return err
 	case !exists: // the program was killed during removeTopic
 		return b.host.Save(key, "")
 	}
 	s := &subscription{topic: name, id: id}
 	if err := cmp.Or(json.Unmarshal(text, s), s.parse()); err != nil {
 		return err
+	}
+	if s.filter != nil && s.filter.Refusal != nil {
+		b.host.Logger.Warn("Amazon SNS would refuse a stored FilterPolicy", "topic", name, "queue", s.queue, "reason", s.filter.Refusal)
 	}
 	b.link(s)
 	return nil

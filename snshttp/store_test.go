@@ -72,6 +72,32 @@ func TestFirstFormatOpens(t *testing.T) {
 	assert.Len(t, c.call("Publish", message("a", "TopicArn", c.arn+".fifo", "MessageGroupId", "g")...).get("SequenceNumber"), 20)
 }
 
+func TestStoredPoliciesThatAWSRefuses(t *testing.T) {
+	filter := `{"$or":[` + strings.Repeat(`{"a":[1]},`, 5) + `{"a":[2]}]}`
+	for _, policy := range []string{`{}`, `{"Statement":{"Action":"*"}}`} {
+		s := &store{texts: map[string]string{
+			"sns:t":   fmt.Sprintf(`{"Settings":{"Policy":%q}}`, policy),
+			"sns:t:1": fmt.Sprintf(`{"Endpoint":"%sq","Settings":{"FilterPolicy":%q}}`, queueARN, filter),
+		}}
+		c := s.open(t)
+		assert.Contains(t, c.log.String(), `level=WARN msg="Amazon SNS would refuse a stored Policy" topic=t`)
+		assert.Contains(t, c.log.String(), `level=WARN msg="Amazon SNS would refuse a stored FilterPolicy" topic=t queue=q`)
+		set := func(name, value string) []string {
+			return []string{"SubscriptionArn", c.arn + ":1", "AttributeName", name, "AttributeValue", value}
+		}
+		c.topic("t").call("Subscribe", to("q")...)
+		c.call("SetTopicAttributes", set("DisplayName", "News")...)
+		c.call("AddPermission", "Label", "l", "AWSAccountId.member.1", "1", "ActionName.member.1", "Publish")
+		c.call("SetSubscriptionAttributes", set("RawMessageDelivery", "true")...)
+		c.refused("Attributes Reason: FilterPolicy: Filter policy can not have more than 5 keys", "Subscribe", to("r", "FilterPolicy", filter)...)
+		c.refused("5 keys", "SetSubscriptionAttributes", set("FilterPolicy", filter)...)
+
+		c.call("SetTopicAttributes", set("Policy", "")...)
+		c.call("SetSubscriptionAttributes", set("FilterPolicy", `{"a":[1,2]}`)...)
+		assert.NotContains(t, s.open(t).log.String(), "WARN")
+	}
+}
+
 func TestChangesAreStored(t *testing.T) {
 	s := firstFormat()
 	c := s.open(t)

@@ -76,6 +76,7 @@ func (c *call) findSubscription(arn string) (*subscription, error) {
 type subscribeInput struct {
 	TopicArn, Protocol, Endpoint string
 	Attributes                   map[string]string
+	leniency
 }
 
 type subscriptionARN struct{ SubscriptionArn string }
@@ -89,12 +90,18 @@ func (c *call) subscribe(in *subscribeInput) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if queue := queueInURL(in.Endpoint); queue != "" && strings.EqualFold(in.Protocol, "sqs") {
+		in.Endpoint = "arn:aws:sqs:" + c.Region + ":" + c.host.Account + ":" + queue
+		if !c.host.Relaxed {
+			return nil, invalid("SQS endpoint ARN. Use %s, not the URL of the queue.", in.Endpoint)
+		}
+	}
 	s := subscription{Endpoint: in.Endpoint, topic: t.name, id: text.NewUUID(), queue: queueInARN(in.Endpoint)}
 	old := slices.IndexFunc(t.subscriptions, func(other *subscription) bool { return other.queue == s.queue })
 	if old >= 0 {
 		s = *t.subscriptions[old]
 	}
-	if err := c.configureSubscription(&s, in.Attributes); err != nil {
+	if err := c.configureSubscription(&s, in.Attributes, in.MemsqsLenient); err != nil {
 		return nil, err
 	}
 	out := subscriptionARN{c.arn(s.name())}
@@ -205,14 +212,14 @@ func (c *call) setSubscriptionAttributes(in *setAttributeInput) (any, error) {
 		return nil, err
 	}
 	s := *old
-	if err := c.configureSubscription(&s, settings{in.AttributeName: in.AttributeValue}); err != nil {
+	if err := c.configureSubscription(&s, settings{in.AttributeName: in.AttributeValue}, in.MemsqsLenient); err != nil {
 		return nil, err
 	}
 	return nil, c.putSubscription(&s)
 }
 
 // configureSubscription sets attributes in a copy of a subscription. c.mu must be held.
-func (c *call) configureSubscription(s *subscription, changes settings) (err error) {
+func (c *call) configureSubscription(s *subscription, changes settings, lenient bool) (err error) {
 	old := *s
 	s.Settings, err = s.Settings.with(changes, func(name, value string) (string, error) {
 		switch name {
@@ -252,6 +259,8 @@ func (c *call) configureSubscription(s *subscription, changes settings) (err err
 		return c.invalidAttribute("RedrivePolicy: must use a standard queue as DLQ for a standard queue.")
 	case s.filter == nil:
 		delete(s.Settings, "FilterPolicy")
+	case s.filter.Refusal != nil && changes["FilterPolicy"] != "" && !lenient:
+		return c.invalidAttribute("FilterPolicy: %v", s.filter.Refusal)
 	case s.filter.Nested && !s.filtersBody():
 		return c.invalidAttribute("Filter policy scope MessageAttributes does not support nested filter policy")
 	case old.filter == nil && (c.filters >= maxFilters || countFilters(c.topics[s.topic].subscriptions...) >= maxTopicFilters):

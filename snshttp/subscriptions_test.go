@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/memsqs/memsqs/sqshttp"
 )
 
 func redriveTo(queue string) string { return `{"deadLetterTargetArn": "` + queueARN + queue + `"}` }
@@ -73,4 +75,22 @@ func TestQuotasOfATopic(t *testing.T) {
 	for _, q := range c.Queues() {
 		assert.Equal(t, 1, q.Stats().Messages)
 	}
+}
+
+func TestSubscribeByURL(t *testing.T) {
+	strict, relaxed := newTopic(t, "t"), newClient(t, sqshttp.Options{Relaxed: true}).topic("t")
+	var arns []string
+	for _, url := range []string{"http://localhost:9324/000000000000/q", "https://sqs.us-east-1.amazonaws.com/1/q/", "http://[::1]/queue/q"} {
+		strict.refused("SQS endpoint ARN. Use "+queueARN+"q, not", "Subscribe", "Protocol", "sqs", "Endpoint", url)
+		relaxed.refused("does not serve the protocol http", "Subscribe", "Protocol", "http", "Endpoint", url)
+		arns = append(arns, relaxed.call("Subscribe", "Protocol", "sqs", "Endpoint", url).get("SubscriptionArn"))
+	}
+	for _, other := range []string{"", "q", "http://localhost", "http://localhost/", "http://localhost/a b"} {
+		relaxed.refused("SQS endpoint ARN", "Subscribe", "Protocol", "sqs", "Endpoint", other)
+	}
+	arn := relaxed.subscribe("q", "RawMessageDelivery", "false")
+	assert.Equal(t, []string{arn, arn, arn}, arns)
+	assert.Equal(t, queueARN+"q", relaxed.call("ListSubscriptions").get("Endpoint"))
+	relaxed.call("Publish", message("a")...)
+	assert.Len(t, relaxed.bodies("q"), 1)
 }

@@ -70,7 +70,7 @@ func (c *call) createTopic(in *createTopicInput) (any, error) {
 		t = *old
 	}
 	protection := cmp.Or(in.DataProtectionPolicy, t.DataProtectionPolicy)
-	if err := cmp.Or(c.configureTopic(&t, in.Attributes), t.addTags(in.Tags), c.protect(&t, protection)); err != nil {
+	if err := cmp.Or(c.configureTopic(&t, in.Attributes, false), t.addTags(in.Tags), c.protect(&t, protection)); err != nil {
 		return nil, err
 	}
 	out := topicARN{c.arn(t.name)}
@@ -143,11 +143,14 @@ func (c *call) getTopicAttributes(in *topicARN) (any, error) {
 	return attributesOutput{all}, nil
 }
 
-type setAttributeInput struct{ TopicArn, SubscriptionArn, AttributeName, AttributeValue string }
+type setAttributeInput struct {
+	TopicArn, SubscriptionArn, AttributeName, AttributeValue string
+	leniency
+}
 
 func (c *call) setTopicAttributes(in *setAttributeInput) (any, error) {
 	return nil, c.changeTopic(in.TopicArn, func(t *topic) error {
-		return c.configureTopic(t, settings{in.AttributeName: in.AttributeValue})
+		return c.configureTopic(t, settings{in.AttributeName: in.AttributeValue}, in.MemsqsLenient)
 	})
 }
 
@@ -167,7 +170,7 @@ func (c *call) changeTopic(arn string, change func(*topic) error) error {
 var feedbackAttribute = regexp.MustCompile(`^(Application|Firehose|HTTP|Lambda|SQS)((Success|Failure)FeedbackRoleArn|SuccessFeedbackSampleRate)$`)
 
 // configureTopic sets attributes in a copy of a topic.
-func (c *call) configureTopic(t *topic, changes settings) (err error) {
+func (c *call) configureTopic(t *topic, changes settings, lenient bool) (err error) {
 	t.Settings, err = t.Settings.with(changes, func(name, value string) (string, error) {
 		switch fifo := t.fifo != nil; {
 		case fifo && name == "FifoTopic":
@@ -184,6 +187,8 @@ func (c *call) configureTopic(t *topic, changes settings) (err error) {
 			return c.oneOf(name, value, "1", "2")
 		case name == "TracingConfig":
 			return c.oneOf(name, value, "PassThrough", "Active")
+		case name == "Policy" && !lenient:
+			return value, c.checkPolicy(value)
 		case name == "Policy", name == "DeliveryPolicy":
 			return value, c.checkDocument(name, value)
 		case name == "ArchivePolicy":

@@ -41,7 +41,7 @@ func TestTopicAttributes(t *testing.T) {
 		{"FifoThroughputScope", "MessageGroup", "Topic"},
 		{"SignatureVersion", "2", "3"},
 		{"TracingConfig", "Active", ""},
-		{"Policy", `{"Statement": []}`, "null"},
+		{"Policy", `{"Statement": [{"Action": "sns:Publish"}]}`, "null"},
 	} {
 		c.call("SetTopicAttributes", "AttributeName", a.name, "AttributeValue", a.good)
 		c.refused(a.name, "SetTopicAttributes", "AttributeName", a.name, "AttributeValue", a.bad)

@@ -235,7 +235,9 @@ func TestDrain(t *testing.T) {
 func TestNumbersLoseTheirZeros(t *testing.T) {
 	s := newServer(t, Options{})
 	for number, want := range map[string]string{
-		"000123.4500": "123.45", "100": "100", "10.0": "10", "000": "0", "-00.50": "-0.5", "01.50E10": "1.5E10",
+		"000123.4500": "123.45", "100": "100", "10.0": "10", "000": "0", "-00.50": "-0.5", "01.50E10": "15000000000",
+		"1e3": "1000", ".5": "0.5", "5.": "5", "0e125": "0", "-0.000": "0", strings.Repeat("0", 300) + "1": "1",
+		"9.99e125": "999" + strings.Repeat("0", 123), "1e-128": "0." + strings.Repeat("0", 127) + "1",
 	} {
 		attributes := func(n string) map[string]attribute {
 			return map[string]attribute{"n": {DataType: "Number.int", StringValue: n}, "s": {DataType: "String", StringValue: number}}

@@ -45,7 +45,9 @@ func badMessages() map[string]refused {
 		"name with !":       {in{"n!": typed("String", "v")}, "the name contains '!'"},
 		"unknown type":      {in{"n": typed("Text", "v")}, "The type of message (user) attribute 'n' is invalid."},                           // rule 3.4
 		"empty value":       {in{"n": typed("String", "")}, "Message (user) attribute 'n' must contain a non-empty value of type 'String'."}, // rule 3.6
-		"not a number":      {in{"n": typed("Number", "ten")}, "Can't cast the value of message (user) attribute 'n' to a number."},          // rule 3.5
+		"a large number":    {in{"n": typed("Number", "1e126")}, "Message (user) attribute 'n' number value [1e126] must be between 10^-128 and 10^126."},
+		"many zeros":        {in{"n": typed("Number", "1"+strings.Repeat("0", 38))}, "Message (user) attribute 'n' number value [1" + strings.Repeat("0", 38) + "] must contain fewer than 38 precision digits."},
+		"not a number":      {in{"n": typed("Number", "ten")}, "Can't cast the value of message (user) attribute 'n' to a number."}, // rule 3.5
 		"two values":        {in{"n": in{"DataType": "String", "StringValue": "v", "BinaryValue": "AQ=="}}, "BinaryValue"},
 		"bad character":     {in{"n": typed("String", "v\x00")}, "U+0000"}, // rule 2.6
 	} {

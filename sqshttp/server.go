@@ -29,11 +29,12 @@ type Options struct {
 	Clock memsqs.Clock
 
 	// Logger logs requests: at level Warn if the server could not finish them, at level Info if it
-	// refused them, and otherwise at level Debug. Nil means no log.
+	// refused them, and otherwise at level Debug. Nil means no log. Package snshttp warns here of
+	// messages that a topic cannot deliver.
 	Logger *slog.Logger
 
-	// Relaxed lifts two limits of Amazon SQS: a queue can be purged at any time, not only once
-	// a minute, and the name of a deleted queue can be used again at once.
+	// Relaxed lifts three limits of AWS: a queue can be purged at any time, not only once a minute;
+	// the name of a deleted queue can be used again at once; and Subscribe accepts a queue's URL.
 	Relaxed bool
 
 	// Verify has the secret access keys of the clients, by access key id. If there are any, the

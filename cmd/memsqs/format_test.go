@@ -109,7 +109,8 @@ func TestStoredTopics(t *testing.T) {
 	defer listener.Close()
 	c := &command{endpoint: listener.URL}
 	requireSampleTopicsDeliver(t, c)
-	require.Equal(t, "1e126", server.Queue("numbers").Peek(1)[0].Attributes["a"].StringValue)
+	_, body := c.call(t, "ReceiveMessage", `{"QueueUrl": "numbers", "MessageAttributeNames": ["All"]}`)
+	require.Regexp(t, `"a":.*"1e126".*"b":.*"0".*"c":.*"7"`, body) // a send refuses all three as they are stored
 }
 
 func TestConfigurationOfStoredTopics(t *testing.T) {
@@ -117,6 +118,9 @@ func TestConfigurationOfStoredTopics(t *testing.T) {
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/topics")))
 	for _, file := range []string{"queues.db", "new.db"} {
 		c := start(t, "-control", "-config", "testdata/topics/config.json", "-data", filepath.Join(dir, file))
+		for _, place := range []string{":7: topic events", ":9: topic events", ":21: topic payments.fifo"} {
+			require.Contains(t, c.output, "config.json"+place+": Amazon SNS would refuse this")
+		}
 		requireSampleTopicsDeliver(t, c)
 	}
 }

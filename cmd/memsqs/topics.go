@@ -78,7 +78,7 @@ func (t *topicCreator) create(n *node) error {
 			err = eachMember(m, t.subscribe)
 		default:
 			t.declared[t.arn] = append(t.declared[t.arn], m.name)
-			_, err = t.call("SetTopicAttributes", "AttributeName", m.name, "AttributeValue", asText(m.text))
+			_, err = t.set(m, "SetTopicAttributes", "AttributeName", m.name, "AttributeValue", asText(m.text))
 			if err == refusal("AttributeName") {
 				err = fmt.Errorf("%q is not an attribute that you can set", m.name)
 			}
@@ -132,11 +132,11 @@ func (t *topicCreator) subscribe(s *node) error {
 		entry := fmt.Sprintf("Attributes.entry.%d.", i+1)
 		form = append(form, entry+"key", name, entry+"value", attributes[name])
 	}
-	reply, err := t.call("Subscribe", form...)
+	reply, err := t.set(s, "Subscribe", form...)
 	if err == refusal("Subscription already exists with different attributes") {
 		reply, err = t.call("Subscribe", queue...)
 		for i := 0; err == nil && i < len(names); i++ {
-			_, err = t.call("SetSubscriptionAttributes", "SubscriptionArn", reply.SubscriptionARN,
+			_, err = t.set(s, "SetSubscriptionAttributes", "SubscriptionArn", reply.SubscriptionARN,
 				"AttributeName", names[i], "AttributeValue", attributes[names[i]])
 		}
 	}
@@ -172,7 +172,7 @@ func (t *topicCreator) queueARN(n *node, queue string) string {
 	return "arn:aws:sqs:" + t.region + ":" + t.account + ":" + name
 }
 
-func lastPart(arn string) string { return arn[strings.LastIndex(arn, ":")+1:] }
+func lastPart(arn string) string { return arn[strings.LastIndexAny(arn, ":/")+1:] }
 
 // deliveryDefaults are the attributes that change what the queues get, with their defaults.
 var deliveryDefaults = map[string]string{
@@ -227,6 +227,17 @@ type snsReply struct {
 	Subscriptions          []snsSubscription `xml:"ListSubscriptionsByTopicResult>Subscriptions>member"`
 	NextToken              string            `xml:"ListSubscriptionsByTopicResult>NextToken"`
 	Refusal                string            `xml:"Error>Message"`
+}
+
+// set is call for the attributes in n. It only warns of a policy that works, but that AWS refuses.
+func (t *topicCreator) set(n *node, operation string, parameters ...string) (snsReply, error) {
+	reply, err := t.call(operation, parameters...)
+	if reason, ok := err.(refusal); ok {
+		if reply, err = t.call(operation, append(parameters, "MemsqsLenient", "true")...); err == nil {
+			t.warnf("%s: topic %s: Amazon SNS would refuse this: %s", n.place, t.name, reason)
+		}
+	}
+	return reply, err
 }
 
 // call calls an operation of SNS on the topic. The parameters are names and values in turn.

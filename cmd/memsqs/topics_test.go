@@ -63,6 +63,15 @@ func TestTopicsInTheConfiguration(t *testing.T) {
 	assert.Len(t, c.delivered(t, "Topics"), 2)
 }
 
+func TestQueueURLInTheConfiguration(t *testing.T) {
+	path := writeConfig(t, `{"q": {}, "topic:t": {"Subscriptions": {"http://localhost:9324/000000000000/q": {}}}}`)
+	assert.Contains(t, fail(t, 2, "-addr", "127.0.0.1:0", "-config", path), "Use arn:aws:sqs:us-east-1:000000000000:q,")
+	c := start(t, "-control", "-relaxed", "-config", path)
+	assert.NotContains(t, c.output, "warning")
+	require.NoError(t, c.publish("t", "a"))
+	assert.Len(t, c.delivered(t, "q"), 1)
+}
+
 func TestMistakesInTopics(t *testing.T) {
 	const subscription = `"topic:t": {"Subscriptions": {"q": {` + "\n"
 	for text, want := range map[string]string{ // each is on line 2

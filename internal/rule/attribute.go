@@ -46,8 +46,15 @@ func (a Attribute) Check(name string) *Broken {
 			sqs = fmt.Sprintf("Message (user) attribute '%s' must contain a non-empty value of type '%s'.", name, a.DataType)
 		}
 	case base == "Number" && !text.IsNumber(a.StringValue):
-		problem = fmt.Sprintf("StringValue is %s; a Number is decimal, with at most 38 digits, and an absolute value of 0 or 1e-128 to 1e126", Clip(a.StringValue))
-		sqs = fmt.Sprintf("Can't cast the value of message (user) attribute '%s' to a number.", name)
+		problem = fmt.Sprintf("StringValue is %s; a Number is decimal, with at most 38 digits, and an absolute value of 0 or 1e-128 to below 1e126", Clip(a.StringValue))
+		switch n, _ := text.ParseNumber(a.StringValue); {
+		case n.TooPrecise():
+			sqs = fmt.Sprintf("Message (user) attribute '%s' number value [%.200s] must contain fewer than 38 precision digits.", name, a.StringValue)
+		case n.OutOfRange():
+			sqs = fmt.Sprintf("Message (user) attribute '%s' number value [%.200s] must be between 10^-128 and 10^126.", name, a.StringValue)
+		default:
+			sqs = fmt.Sprintf("Can't cast the value of message (user) attribute '%s' to a number.", name)
+		}
 	case text.IndexDisallowed(a.StringValue) >= 0:
 		problem = "StringValue contains " + describeDisallowed(a.StringValue)
 	default:

@@ -3,6 +3,7 @@ package snsfilter
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,12 @@ import (
 type Input struct {
 	fields  map[string]any
 	problem string // why no policy matches
+
+	Malformed bool // an attribute has a value that SNS accepts, but cannot filter
 }
+
+// barePoint matches numbers such as ".5" and "5.".
+var barePoint = regexp.MustCompile(`(^|\D)\.|\.(\D|$)`)
 
 // Body returns the input for policies on the body.
 func Body(body string) Input {
@@ -36,9 +42,11 @@ func Attributes(attributes map[string]memsqs.Attribute) Input {
 		case a.DataType == "String.Array":
 			var values []any
 			if json.Unmarshal([]byte(a.StringValue), &values) != nil {
-				return Input{problem: fmt.Sprintf("the String.Array %s is not a JSON array", name)}
+				return Input{problem: fmt.Sprintf("the String.Array %s is not a JSON array", name), Malformed: true}
 			}
 			fields[name] = values
+		case base == "Number" && barePoint.MatchString(a.StringValue):
+			return Input{problem: fmt.Sprintf("the Number %s needs a digit on each side of its point", name), Malformed: true}
 		case base == "Number":
 			fields[name], _ = strconv.ParseFloat(a.StringValue, 64)
 		case base == "String":

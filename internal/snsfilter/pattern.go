@@ -139,15 +139,12 @@ func (p *patternParser) parseAnythingBut(operand any) (pattern, error) {
 	return func(value any) bool { return exists(value) && !matchesOne(excluded, value) }, nil
 }
 
-// units returns a number in the steps that SNS can tell apart: five digits after the point.
-func units(n float64) float64 { return math.Round(n * 1e5) }
-
 // parseNumeric parses one comparison, or a lower and then an upper bound.
 func parseNumeric(terms []any) (pattern, error) {
 	if len(terms) == 0 {
 		return nil, errorf("Invalid member in numeric match: ]")
 	}
-	low, high := math.Inf(-1), math.Inf(1) // in units, and both match
+	low, high := math.Inf(-1), math.Inf(1) // both match
 	for i := 0; i < len(terms); i += 2 {
 		operator, ok := terms[i].(string)
 		switch {
@@ -175,20 +172,20 @@ func parseNumeric(terms []any) (pattern, error) {
 		case i == 2 && n <= terms[1].(float64):
 			return nil, errorf("Bottom must be less than top")
 		}
-		switch n = units(n); operator {
+		switch operator {
 		case "=":
 			low, high = n, n
 		case ">":
-			low = n + 1
+			low = math.Nextafter(n, math.Inf(1))
 		case ">=":
 			low = n
 		case "<":
-			high = n - 1
+			high = math.Nextafter(n, math.Inf(-1))
 		case "<=":
 			high = n
 		}
 	}
-	return typed(func(n float64) bool { return low <= units(n) && units(n) <= high }), nil
+	return typed(func(n float64) bool { return low <= n && n <= high }), nil
 }
 
 func parseCIDR(text string) (pattern, error) {

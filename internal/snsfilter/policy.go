@@ -12,6 +12,7 @@ import (
 )
 
 // The limits of AWS. Stores contain policies that Parse has accepted, so it must not get stricter.
+// Further rules belong in Policy.Refusal.
 const (
 	maxSize           = 256 << 10
 	maxKeys           = 5
@@ -23,8 +24,9 @@ const (
 
 // A Policy selects messages. It is safe for concurrent use.
 type Policy struct {
-	Nested bool // only a policy for the body can be
-	rules  rules
+	Nested  bool  // only a policy for the body can be
+	Refusal error // why AWS refuses the policy, although it works; or nil
+	rules   rules
 }
 
 // rules are a policy with each $or multiplied out. A message must meet all conditions of one
@@ -50,6 +52,8 @@ func errorf(format string, args ...any) error { return syntaxError(fmt.Sprintf(f
 
 const errTooComplex = syntaxError("Filter policy is too complex")
 
+var errTooManyKeys = errorf("Filter policy can not have more than %d keys", maxKeys)
+
 // Parse parses a policy. It returns nil for an empty text or object, which mean no filter.
 func Parse(text string) (*Policy, error) {
 	if text == "" {
@@ -74,13 +78,18 @@ func Parse(text string) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Policy{p.nested, r}, nil
+	policy := &Policy{Nested: p.nested, rules: r}
+	if p.conditions > maxKeys { // AWS counts a key again in each branch of $or
+		policy.Refusal = errTooManyKeys
+	}
+	return policy, nil
 }
 
 // A parser counts what the limits of a whole policy apply to.
 type parser struct {
 	nested         bool
 	keys           []string
+	conditions     int
 	wildcardPoints int
 }
 
@@ -154,12 +163,13 @@ func (p *parser) condition(path []string, values []any) (rules, error) {
 	} else {
 		p.keys = append(p.keys, key)
 	}
+	p.conditions++
 	combinations := len(values) * len(path)
 	switch {
 	case len(values) == 0:
 		return rules{}, errorf("Empty arrays are not allowed")
 	case len(p.keys) > maxKeys:
-		return rules{}, errorf("Filter policy can not have more than %d keys", maxKeys)
+		return rules{}, errTooManyKeys
 	case combinations > maxCombinations:
 		return rules{}, errTooComplex
 	}

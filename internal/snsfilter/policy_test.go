@@ -68,3 +68,10 @@ func TestLimits(t *testing.T) {
 		assert.ErrorContains(t, err, c.want, c.policy(c.most)[:20])
 	}
 }
+
+func TestKeysCountInEachBranch(t *testing.T) {
+	for _, form := range []string{`{"a":[1],"$or":LIST}`, `{"$or":[{"b":[1]},{"$or":LIST}]}`, `{"b":[1],"n":{"$or":LIST}}`} {
+		assert.NoError(t, parse(t, strings.Replace(form, "LIST", list(4, `{"b":[1]}`), 1)).Refusal)
+		assert.ErrorContains(t, parse(t, strings.Replace(form, "LIST", list(5, `{"b":[1]}`), 1)).Refusal, "5 keys")
+	}
+}

@@ -2,9 +2,11 @@
 package text
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 )
 
@@ -20,38 +22,56 @@ func IsID(s string) bool {
 	return 1 <= len(s) && len(s) <= 128
 }
 
-// IsNumber reports whether s can be the value of a Number attribute: a decimal
-// number with at most 38 significant digits, and either zero or from 1e-128 to
-// 1e126 in size (rule 3.5).
-func IsNumber(s string) bool {
+// A Number is a decimal number as it was written.
+type Number struct {
+	negative bool
+	digits   string // without leading zeros; "0" for zero
+	exponent int    // of the first digit
+}
+
+// ParseNumber parses a decimal number of any size.
+func ParseNumber(s string) (n Number, ok bool) {
 	mantissa, exponent, hasExponent := strings.Cut(strings.ToLower(s), "e")
 	whole, fraction, _ := strings.Cut(trimSign(mantissa), ".")
 	digits := whole + fraction
-	if !isDigits(digits) {
-		return false
+	if !isDigits(digits) || hasExponent && !isDigits(trimSign(exponent)) {
+		return Number{}, false
 	}
-	e := 0
-	if hasExponent {
-		if !isDigits(trimSign(exponent)) {
-			return false
-		}
-		for _, c := range []byte(trimSign(exponent)) {
-			e = min(10*e+int(c-'0'), 1<<30) // no mantissa is long enough to make up for more
-		}
-		if exponent[0] == '-' {
-			e = -e
-		}
-	}
-	significant := strings.TrimLeft(digits, "0")
-	e += len(whole) - 1 - (len(digits) - len(significant)) // of the first significant digit
-	significant = strings.TrimRight(significant, "0")
+	// Beyond 31 bits, e is the nearest value. No mantissa is long enough to make up for that.
+	e, _ := strconv.ParseInt(cmp.Or(exponent, "0"), 10, 31)
+	digits = cmp.Or(strings.TrimLeft(digits, "0"), "0")
+	return Number{s[0] == '-', digits, int(e) + len(digits) - 1 - len(fraction)}, true
+}
+
+// TooPrecise reports whether n has more than 38 digits. Zeros at the end count.
+func (n Number) TooPrecise() bool { return len(n.digits) > 38 }
+
+// OutOfRange reports whether n is below 1e-128 or reaches 1e126 in size. 0e126 does too.
+func (n Number) OutOfRange() bool { return n.exponent < -128 || n.exponent >= 126 }
+
+// IsNumber reports whether s can be the value of a Number attribute (rule 3.5).
+func IsNumber(s string) bool {
+	n, ok := ParseNumber(s)
+	return ok && !n.TooPrecise() && !n.OutOfRange()
+}
+
+// PlainNumber returns a number as SQS delivers it: without an exponent or needless zeros (rule
+// 3.11). A store can have numbers that are out of range; they stay as they are.
+func PlainNumber(s string) string {
+	n, ok := ParseNumber(s)
 	switch {
-	case significant == "":
-		return true
-	case len(significant) > 38:
-		return false
+	case n.digits == "0":
+		return "0"
+	case !ok || n.OutOfRange():
+		return s
 	}
-	return -128 <= e && e < 126 || e == 126 && significant == "1"
+	point := max(n.exponent, 0) + 1
+	s = strings.Repeat("0", max(-n.exponent, 0)) + n.digits + strings.Repeat("0", point)
+	s = strings.TrimSuffix(s[:point]+"."+strings.TrimRight(s[point:], "0"), ".")
+	if n.negative {
+		return "-" + s
+	}
+	return s
 }
 
 func trimSign(s string) string {

@@ -1,6 +1,7 @@
 package text_test
 
 import (
+	"math/big"
 	"strings"
 	"testing"
 
@@ -41,19 +42,21 @@ func TestNumbers(t *testing.T) {
 	zeros := strings.Repeat("0", 1000)
 	for want, numbers := range map[bool][]string{
 		true: {
-			"0", "-0", "+0", "00", "0.0", ".0", "0e0", "0e999999999999999999999", "0e-999999999999999999999",
+			"0", "-0", "+0", "00", "0.0", ".0", "0e0", "0e125", "0e-128",
 			"1", "-1", "+1", "007", "1.", ".5", "-.5", "1.50", "1e0", "1E5", "1e+5", "1e-5", "1.e1", ".1e1", "1e005",
 			nines, "-" + nines, "0." + nines, nines[:20] + "." + nines[:18], // 38 digits
-			zeros + nines + zeros[:88], zeros + "." + nines[:1] + zeros, "0." + zeros[:90] + nines, // and zeros at the ends
-			"1e126", "-1e126", "0.1e127", "9." + nines[:37] + "e125", "1" + zeros[:126], "1." + zeros + "e126", // the largest
+			zeros + nines, "1" + zeros[:37], "1." + zeros[:37], "0." + zeros[:90] + nines, // and leading zeros
+			"9.99e125", "-1e125", "0.1e126", "9." + nines[:37] + "e125", // the largest
 			"1e-128", "-1e-128", "0.1e-127", "1000e-131", "1.1e-128", "0." + zeros[:127] + "1", // the smallest
-			"1" + zeros + "e-1000", "0." + zeros + "1e1001", "1e" + zeros + "5",
+			"0." + zeros + "1e1001", "1e" + zeros + "5",
 		},
 		false: {
 			"", " ", " 1", "1 ", "1\n", "ten", "-", "+", ".", "-.", "e", "e5", ".e5", "1e", "1e+", "1e-", "1e5.", "1e1.5", "1e1e1",
 			"--1", "+-1", "1-", "1+1", "1,5", "1_000", "1.2.3", "..1", "0x10", "0b1", "1/2", "1p5", "NaN", "Inf", "infinity",
 			"１", "٣", "½", "1\x00", "\xff",
 			nines + "9", "1" + nines, "0." + nines + "9", nines + ".1", nines[:20] + "." + nines[:19], "1." + zeros[:37] + "1",
+			"1" + zeros[:38], "1" + zeros[:100], "1." + zeros[:38], "1." + zeros[:100], "1" + zeros + "e-1000",
+			"1e126", "-1e126", "0.1e127", "0e126", "0e-129", "0e-100000", "0e999999999999999999999", "0e-999999999999999999999",
 			"1e127", "-1e127", "1.1e126", "2e126", "1" + zeros[:127], "10e126", "1e999999999999999999999", "1" + zeros,
 			"1e-129", "-1e-129", "9.9e-129", "0.9e-128", "0." + zeros[:128] + "1", "1e-999999999999999999999", "0." + zeros + "1",
 		},
@@ -62,6 +65,22 @@ func TestNumbers(t *testing.T) {
 			require.Equal(t, want, text.IsNumber(s), "%q", s)
 		}
 	}
+}
+
+// A plain number has the same value, and only one spelling.
+func FuzzPlainNumber(f *testing.F) {
+	for _, s := range []string{"+012.50e1", "-.05", "120e-1", "-0e5", "1e-128", "99.9E124", "1e126", "x", ""} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		got := text.PlainNumber(s)
+		require.LessOrEqual(t, len(got), len(s)+130)
+		if text.IsNumber(s) {
+			want, _ := new(big.Rat).SetString(s)
+			places, _ := want.FloatPrec()
+			require.Equal(t, want.FloatString(places), got)
+		}
+	})
 }
 
 func TestUUIDs(t *testing.T) {
