@@ -3,6 +3,7 @@ package pubsub
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,21 +45,32 @@ func (a *attempt) collect() <-chan struct{} {
 	return a.lease.hurried
 }
 
-// resume ends what collect has begun.
-func (a *attempt) resume(now instant) {
-	if a.lease.state == collecting {
-		if a.lease.start(now); a.timeout != nil {
-			a.timeout.Deadline()
-		}
+// resume ends what collect has begun, and returns the context for the rest of the attempt. That is
+// ctx, a child of a, unless its deadline was fixed before the collecting.
+func (a *attempt) resume(ctx context.Context, now instant) context.Context {
+	l := a.lease
+	if l.state == collecting {
+		l.start(now)
 	}
+	if a.timeout == nil {
+		return ctx
+	}
+	fixed := a.timeout.fixed.Load()
+	ours, _ := a.timeout.Deadline()
+	if theirs, _ := ctx.Deadline(); fixed && theirs.Equal(ours) && ctx.Err() != context.Canceled {
+		ctx, _, _ = withTimeout(ctx, l.ctx, l.timeoutAt.sub(now)) // the end of l.ctx releases it
+	}
+	return ctx
 }
 
-// A timeout is a context whose time can be paused. It has only one child.
+// A timeout is a context whose time can be paused, but only until somebody asks for its deadline:
+// a deadline must never move. It has only one child.
 type timeout struct {
 	context.Context // never done
 	done            chan struct{}
 	child           func()
 	timer           *time.Timer
+	fixed           atomic.Bool
 
 	mu       sync.Mutex    // guards the fields below
 	deadline time.Time     // zero during a pause
@@ -78,7 +90,7 @@ func withTimeout(ctx, life context.Context, d time.Duration) (_ context.Context,
 func (t *timeout) pause() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.timer.Stop() {
+	if !t.fixed.Load() && t.timer.Stop() {
 		t.left, t.deadline = time.Until(t.deadline), time.Time{}
 	}
 }
@@ -87,7 +99,7 @@ func (t *timeout) pause() {
 func (t *timeout) Deadline() (time.Time, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.deadline.IsZero() {
+	if t.fixed.Store(true); t.deadline.IsZero() {
 		t.deadline = time.Now().Add(t.left)
 		t.timer.Reset(t.left)
 	}

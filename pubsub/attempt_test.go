@@ -35,3 +35,46 @@ func TestHandlerTimeoutIsTheDeadlineOfTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestDeadlineDoesNotMoveInABatch(t *testing.T) {
+	for own, want := range map[time.Duration][]string{
+		5 * time.Second:  {"5 begins", "5 ends"},
+		30 * time.Second: {"10 begins", "20 ends"}, // with the whole HandlerTimeout
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := newQueue(t, memsqs.Config{})
+			send(t, q, "a")
+			j := newJournal()
+			batch := pubsub.Batch(10, time.Hour, func(ctx context.Context, _ []memsqs.Message) error {
+				j.add("begins")
+				<-ctx.Done()
+				j.add("ends")
+				return nil
+			})
+			runFor(t, &pubsub.Consumer{Queue: q, HandlerTimeout: 10 * time.Second, Handler: func(ctx context.Context, m memsqs.Message) error {
+				limited, cancel := context.WithTimeout(ctx, own)
+				defer cancel()
+				err := batch(limited, m)
+				deadline, _ := ctx.Deadline()
+				require.Equal(t, 10*time.Second, deadline.Sub(j.start))
+				return err
+			}}, time.Minute)
+			require.Equal(t, want, j.lines)
+			require.EqualValues(t, 1, q.Stats().Deleted)
+		})
+	}
+}
+
+func TestHandlerKnowsItsQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := withDeadLetters(t, 1)
+		send(t, q, "a", "b")
+		name := pubsub.QueueOf(t.Context()).Name()
+		require.Empty(t, name)
+		runFor(t, &pubsub.Consumer{Queue: q, Handler: pubsub.Batch(2, time.Second, func(ctx context.Context, _ []memsqs.Message) error {
+			name = pubsub.QueueOf(ctx).Name()
+			return nil
+		})}, time.Minute)
+		require.Equal(t, "jobs", name)
+	})
+}

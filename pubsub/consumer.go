@@ -63,13 +63,16 @@ type Consumer struct {
 	// HandlerTimeout is how long a handler can take. Its context has that deadline. If the
 	// handler still does not return, the message becomes visible to other receivers when its
 	// visibility timeout ends, or a dead letter if it has no attempt left. This Consumer starts
-	// no other handler for the message or its FIFO group until the first one returns.
+	// no other handler for the message or its FIFO group until the first one returns. If it
+	// receives the message again, it keeps it until then, so a stall costs one attempt. It lets
+	// the message go again only if the number of attempts has no limit.
 	//
 	// Zero means no limit, except that a message can be hidden for at most 12 hours.
 	HandlerTimeout time.Duration
 
 	// Backoff returns how long a message is hidden after its handler has failed. Its
 	// argument is the number of receives. Nil means Exponential(time.Second, 5*time.Minute).
+	// That spends five attempts in 15 seconds, so the Consumer warns once if it makes a dead letter.
 	//
 	// A backoff is at most 12 hours: it ends at the latest 11:59:50 after the receive.
 	Backoff Backoff
@@ -79,9 +82,8 @@ type Consumer struct {
 	// MaxReceiveCount is zero, the number of receives moves no message. A failed message also
 	// goes there if it would expire before its next attempt.
 	//
-	// A queue on Amazon SQS needs both fields, with the values of its redrive policy. A queue in
-	// process does not need them: if DeadLetterQueue is nil, the Consumer uses the DeadLetterQueue
-	// and the MaxReceiveCount of the queue's [memsqs.Config].
+	// If DeadLetterQueue is nil, the Consumer uses the settings of its queue: the [memsqs.Config],
+	// or the redrive policy on Amazon SQS. The package comment lists the permissions for that.
 	//
 	// Without a dead-letter queue, a Permanent error is like any other error.
 	DeadLetterQueue Sender
@@ -103,8 +105,8 @@ type Consumer struct {
 	// Hooks are called when something happens.
 	Hooks Hooks
 
-	// Logger logs failed handlers, lost messages and errors of the queue, but never the body of a
-	// message. It also warns of handlers that run far longer than others. Nil means slog.Default().
+	// Logger logs failed handlers, dead letters, lost messages and errors of the queue, but never a
+	// body. It also warns of handlers that run far longer than others. Nil means slog.Default().
 	Logger *slog.Logger
 
 	// DeadLetter is used if DeadLetterQueue is nil.

@@ -299,3 +299,88 @@ func TestLastAttemptWaitsForTheDeadLetterQueue(t *testing.T) {
 		require.Equal(t, "no", reason(t, dead))
 	})
 }
+
+// A lazyDisk takes a minute to flush, and then returns its error.
+type lazyDisk struct{ err error }
+
+func (lazyDisk) Write(*memsqs.Change) error { return nil }
+func (lazyDisk) Sync() error                { return nil }
+func (d lazyDisk) Flush(context.Context) error {
+	time.Sleep(time.Minute)
+	return d.err
+}
+
+func TestCopyIsFlushedBeforeTheDelete(t *testing.T) {
+	for disk, want := range map[lazyDisk]string{{}: "60 deleted a", {errors.New("no space")}: "60 released a for 1h0m0s"} {
+		synctest.Test(t, func(t *testing.T) {
+			q, dead := newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{Journals: []memsqs.Journal{disk}})
+			send(t, q, "a")
+			j := newJournal()
+			runFor(t, &pubsub.Consumer{
+				Queue: q, DeadLetterQueue: dead, Hooks: j.hooks(), Backoff: pubsub.Constant(time.Hour),
+				Handler: j.failing(1, pubsub.Permanent(errThrottled)),
+			}, 5*time.Minute)
+			require.Equal(t, []string{want}, j.of("deleted", "released", "lost"))
+		})
+	}
+}
+
+type openFlaky struct{ *flaky }
+
+func (q openFlaky) Unwrap() pubsub.Sender { return q.Sender }
+
+func TestDeadLetterPassesThroughItsWrapperAndKnowsItsSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 1)
+		send(t, q, "a")
+		j, wrapper := newJournal(), &flaky{Sender: dead, fault: inCalls(fault{err: errThrottled, lost: true})}
+		runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: openFlaky{wrapper}, Hooks: j.hooks(), Handler: j.failing(1, errors.New("no"))}, time.Minute)
+		require.Len(t, wrapper.calls, 2)
+		require.Len(t, j.of("deadLettered"), 1)
+		require.Equal(t, "no", reason(t, dead))
+		require.Equal(t, "jobs", dead.Peek(1)[0].DeadLetterSource)
+	})
+}
+
+func TestNilQueuesOfAConsumerCountAsUnset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, none := range []memsqs.AnyQueue{(*memsqs.Queue)(nil), (*memsqs.FIFOQueue)(nil), struct{ memsqs.AnyQueue }{}} {
+			q, dead := withDeadLetters(t, 3)
+			send(t, q, "a")
+			h := newJournal().failing(1, pubsub.Permanent(errThrottled))
+			require.ErrorContains(t, (&pubsub.Consumer{Queue: none, Handler: h}).Drain(t.Context()), "no Queue")
+			require.ErrorContains(t, (&pubsub.Consumer{Queue: q, Handler: h, DeadLetterQueue: none, MaxReceiveCount: 1}).Run(t.Context()), "no DeadLetterQueue")
+			require.NoError(t, (&pubsub.Consumer{Queue: q, Handler: h, DeadLetterQueue: none}).Drain(t.Context()))
+			require.Equal(t, "throttled", reason(t, dead))
+		}
+	})
+}
+
+func TestLogOfDeadLetters(t *testing.T) {
+	for _, tt := range []struct {
+		err      error
+		backoff  pubsub.Backoff
+		warnings int
+	}{
+		{errThrottled, nil, 1},
+		{errThrottled, pubsub.Constant(0), 0},
+		{pubsub.Permanent(errThrottled), nil, 0},
+		{pubsub.RetryAfter(0, errThrottled), nil, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q, _ := withDeadLetters(t, 3)
+			for range 2 {
+				_, err := q.Send(t.Context(), memsqs.SendInput{Body: "a", Attributes: map[string]memsqs.Attribute{"kind": text("mail")}})
+				require.NoError(t, err)
+			}
+			var log strings.Builder
+			runFor(t, &pubsub.Consumer{Queue: q, Backoff: tt.backoff, Handler: newJournal().failing(9, tt.err), Logger: slog.New(slog.NewTextHandler(&log, nil))}, time.Minute)
+			require.Equal(t, 2, strings.Count(log.String(), `is a dead letter" error=throttled dead_letter_queue=dead`))
+			require.Equal(t, tt.warnings, strings.Count(log.String(), "set Backoff"))
+			for line := range strings.Lines(log.String()) {
+				require.Contains(t, line, " queue=jobs")
+				require.Equal(t, strings.Contains(line, " message="), strings.Contains(line, " kind=mail"), line)
+			}
+		})
+	}
+}

@@ -54,8 +54,8 @@
 //     dead letter itself, without [DeadLetterReason]. The Consumer reports a lost lease if it still runs.
 //   - A message with ten attributes, or of the largest size, has no room for a reason. The hook and
 //     the log still have the error.
-//   - A handler that never returns blocks its FIFO group. The next message then uses up a receive
-//     every 12 hours.
+//   - A handler that never returns blocks its message and its FIFO group. The blocked message then
+//     uses up a receive every 12 hours.
 //   - A message can expire while it waits in the queue, for example behind its FIFO group or during
 //     a pause. Watch the age of the oldest message.
 //
@@ -64,8 +64,9 @@
 // Some messages can never be handled. Let them go to a dead-letter queue, where you can look at them. For a queue in
 // process, set DeadLetterQueue and MaxReceiveCount in its [memsqs.Config]. A Consumer reads these settings from the queue.
 //
-// A Consumer cannot read the redrive policy of a queue on Amazon SQS. So set DeadLetterQueue and MaxReceiveCount in the
-// Consumer, too, with the same values.
+// On Amazon SQS, a Consumer follows the redrive policy. It needs sqs:GetQueueAttributes for its
+// queue, and sqs:SendMessage for the dead-letter queue. Without them, SQS makes the dead letters,
+// which have no reason. The Consumer's DeadLetterQueue and MaxReceiveCount replace the first permission.
 //
 // The Consumer puts a message into the dead-letter queue when its handler returns a [Permanent] error, or when the last of
 // MaxReceiveCount attempts has failed. The dead letter says what went wrong: it has the attributes
@@ -93,6 +94,6 @@
 //   - The HTTP client of the AWS SDK keeps only 10 connections. If a Consumer needs more calls at the
 //     same time, it opens new connections all the time. For 50 handlers or more, increase
 //     MaxIdleConnsPerHost of the HTTP client, or reduce MaxCalls.
-//   - A Consumer asks for the retention of its queues when a message fails or waits. Without the
+//   - A Consumer asks for the settings of its queues when a message fails or waits. Without the
 //     permission sqs:GetQueueAttributes, it cannot tell that a message would expire.
 package pubsub

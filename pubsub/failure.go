@@ -53,30 +53,38 @@ type failure struct {
 	after  time.Duration // how long a release hides the message
 	target *target       // the dead-letter queue, or nil to release the message
 	final  bool          // after a release, the message would leave without another attempt
+	hasty  bool          // the default backoff has spent the attempts
 	at     instant
 }
 
 // An outlook says which attempts a message has left.
 type outlook struct {
-	attempts int            // how many it can have; 0 if there is no known limit
-	last     bool           // this attempt is the last one
-	expires  instant        // the end of its retention; zero if that is not known
-	target   *target        // the dead-letter queue, or nil
-	origin   *memsqs.Origin // lets a queue in process move the message, or nil
+	attempts  int            // how many it can have; 0 if there is no known limit
+	unlimited bool           // it is known that there is no limit
+	last      bool           // this attempt is the last one
+	expires   instant        // the end of its retention; zero if that is not known
+	target    *target        // the dead-letter queue, or nil
+	origin    *memsqs.Origin // lets a queue in process move the message, or nil
 }
 
 // A target is a dead-letter queue.
 type target struct {
 	Sender
 	Description
+	found bool // in the redrive policy of a distant queue; the program may not be allowed to use it
 }
 
 // newTarget returns nil for a nil queue of any type.
 func newTarget(q Sender) *target {
 	if d := Describe(q); !d.missing {
-		return &target{q, d}
+		return &target{Sender: q, Description: d}
 	}
 	return nil
+}
+
+// wraps reports whether t is known to lead to the same queue as other.
+func (t *target) wraps(other *target) bool {
+	return other.direct && t.Local == other.Local || t.Name() != "" && t.Name() == other.Name()
 }
 
 // reasonOf returns the text of an error as a value that an attribute can have.

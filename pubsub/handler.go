@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -126,6 +127,13 @@ func (h *handlers) handle(l *lease) {
 			r.Handled(m, err, h.loop.clock.read().sub(began))
 		}
 	}()
+	m.Attributes = maps.Clone(m.Attributes) // so that the handler cannot change a dead letter
+	for name, a := range m.Attributes {
+		if a.BinaryValue != nil {
+			a.BinaryValue = slices.Clone(a.BinaryValue)
+			m.Attributes[name] = a
+		}
+	}
 	a := &attempt{Context: l.ctx, lease: l, loop: h.loop, handlers: h.most}
 	if d := h.leases.timeout; d > 0 {
 		var release func()

@@ -34,17 +34,18 @@ func TestHandlerThatHangsBlocksOnlyItselfAndItsGroup(t *testing.T) {
 		send(t, q, "g:a", "g:b")
 		j := newJournal()
 		stop := start(t, &pubsub.Consumer{Queue: q, Concurrency: 2, HandlerTimeout: time.Second, Handler: func(_ context.Context, m memsqs.Message) error {
-			if j.add("begins %s", m.Body); m.Body == "g:a" {
+			if j.add("begins %s", m.Body); m.Body == "g:a" && m.ReceiveCount == 1 {
 				time.Sleep(time.Hour)
 			}
 			return nil
 		}})
 		j.until(t, 1000)
-		require.Contains(t, reason(t, dead), "has not returned")
 		send(t, q, "h:c")
 		j.until(t, 4000)
 		require.NoError(t, stop())
-		require.Equal(t, []string{"0 begins g:a", "1000 begins h:c", "3600 begins g:b"}, j.lines)
+		require.Equal(t, []string{"0 begins g:a", "1000 begins h:c", "3600 begins g:a", "3600 begins g:b"}, j.lines)
+		require.Empty(t, bodies(dead))
+		require.EqualValues(t, 4, q.Stats().Received, "the stall costs one attempt")
 	})
 }
 
@@ -84,4 +85,60 @@ func TestHookThatEndsItsGoroutineDoesNotBlockTheStop(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMessageOfAStalledHandlerDoesNotLeaveSilently(t *testing.T) {
+	for name, tt := range map[string]struct {
+		attempts        int
+		retention, want time.Duration
+	}{
+		"its only attempt":     {1, 0, 25 * time.Second},
+		"the end of 12 hours":  {2, 0, 12*time.Hour + 15*time.Second},
+		"the end of retention": {5, time.Hour, time.Hour - time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				dead := newQueue(t, memsqs.Config{})
+				q := newQueue(t, memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: tt.attempts, Retention: tt.retention})
+				send(t, q, "a")
+				j := newJournal()
+				stop := start(t, &pubsub.Consumer{Queue: q, HandlerTimeout: time.Second, Handler: j.sleeper(13 * time.Hour)})
+				j.until(t, tt.want.Seconds()-1)
+				require.Empty(t, bodies(dead))
+				j.until(t, tt.want.Seconds())
+				require.Contains(t, reason(t, dead), "has not returned")
+				require.NoError(t, stop())
+			})
+		})
+	}
+}
+
+func TestStallCostsOneAttemptIfThePolicyIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 2)
+		send(t, q, "a")
+		runFor(t, &pubsub.Consumer{Queue: &tap{Receiver: q}, HandlerTimeout: time.Second, Handler: func(_ context.Context, m memsqs.Message) error {
+			if m.ReceiveCount == 1 {
+				time.Sleep(10 * time.Minute)
+			}
+			return nil
+		}}, time.Hour)
+		require.Empty(t, bodies(dead))
+		require.EqualValues(t, 1, q.Stats().Deleted)
+	})
+}
+
+func TestHandlerCannotChangeItsDeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 1)
+		sent := map[string]memsqs.Attribute{"kind": text("charge"), "key": {DataType: "Binary", BinaryValue: []byte("k")}}
+		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "a", Attributes: sent})
+		require.NoError(t, err)
+		runFor(t, &pubsub.Consumer{Queue: q, Handler: func(_ context.Context, m memsqs.Message) error {
+			clear(m.Attributes["key"].BinaryValue)
+			clear(m.Attributes)
+			return errThrottled
+		}}, time.Minute)
+		require.Subset(t, dead.Peek(1)[0].Attributes, sent)
+	})
 }

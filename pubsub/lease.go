@@ -190,16 +190,25 @@ func (l *lease) next() (due instant, next event) {
 			at(l.received.add(time.Second), inspect)
 		}
 	case blocked, handling:
-		end := l.deadline
+		end, o := l.deadline, l.outlook
 		if !l.overdue {
 			end = l.limit
+		}
+		switch {
+		case l.overdue || l.timeoutAt == 0:
+		case l.state == handling, o != nil && o.unlimited:
 			at(l.timeoutAt, timeOut)
+		case !l.inspecting:
+			at(l.timeoutAt, inspect)
+		case o != nil && o.target != nil && o.expires != 0:
+			// The message has come back to its stalled handler. Each further return would cost an attempt.
+			at(o.expires.add(-time.Second), giveUp)
 		}
 		if stop.begun && l.state == handling && !l.overdue && l.ctx.Err() == nil {
 			at(max(stop.graceEnd, l.lateEnd), interrupt)
 		}
 		switch margin := min(l.length/3, minCallTime); {
-		case l.outlook != nil && l.outlook.last:
+		case o != nil && o.last:
 			at(end.add(-margin), giveUp)
 		case !l.inspecting:
 			at(end.add(-margin-lookupTime), inspect)
@@ -306,7 +315,7 @@ func (l *lease) follow(owner *lease) {
 	if l.ID == owner.ID {
 		l.lateEnd = owner.lateEnd // or each duplicate would prolong a stop
 		if owner.state != collecting {
-			l.timeoutAt = owner.timeoutAt // after that, other receivers get their chance
+			l.timeoutAt = owner.timeoutAt // after that, other receivers may get their chance
 		}
 	}
 	l.enter(blocked)

@@ -24,7 +24,7 @@ type policy struct {
 }
 
 // warnings says what a Consumer has warned of.
-type warnings struct{ retention atomic.Bool }
+type warnings struct{ retention, backoff, denied atomic.Bool }
 
 // advance answers the questions of leases soon.
 func (p *policy) advance(now instant) {
@@ -71,7 +71,7 @@ func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.
 	case p.backoff != nil:
 		f.after = p.backoff(m.ReceiveCount)
 	default:
-		f.after = defaultBackoff(m.ReceiveCount)
+		f.after, f.hasty = defaultBackoff(m.ReceiveCount), o.last && o.attempts > 1 && (v == nil || !v.permanent)
 	}
 	f.at, f.after = p.queue.loop.clock.read(), max(0, min(f.after, longest))
 
@@ -118,9 +118,14 @@ func (p *policy) outlook(l *lease) *outlook {
 		}
 	}
 	// The queue applies its own policy in any case, but gives no reason.
-	if s.DeadLetterQueue != nil && (o.attempts == 0 || s.MaxReceiveCount < o.attempts) {
-		if o.attempts = s.MaxReceiveCount; o.target == nil || receives >= o.attempts {
-			o.target = newTarget(s.DeadLetterQueue)
+	if own := newTarget(s.DeadLetterQueue); own == nil {
+		o.unlimited = o.attempts == 0 && s.MaxReceiveCount == 0 && s.MaxMessageSize > 0 // without a size, it has not told its policy
+	} else if (o.attempts == 0 || s.MaxReceiveCount < o.attempts) && !p.warned.denied.Load() {
+		if own.found = p.queue.Local == nil; !own.found || l.DeadLetterSource == "" { // or else receives may be too high
+			o.attempts = s.MaxReceiveCount
+		}
+		if o.target == nil || o.attempts == s.MaxReceiveCount && receives >= o.attempts && !o.target.wraps(own) {
+			o.target = own
 		}
 	}
 	o.last = o.attempts > 0 && receives >= o.attempts

@@ -165,3 +165,33 @@ func TestMessageDoesNotWaitForTheNextReceive(t *testing.T) {
 		require.NoError(t, stop())
 	})
 }
+
+// A slowDisk takes five seconds for a sync, unless its caller leaves.
+type slowDisk struct{}
+
+func (slowDisk) Write(*memsqs.Change) error { return nil }
+func (d slowDisk) Sync() error              { return d.SyncContext(context.Background()) }
+func (slowDisk) SyncContext(ctx context.Context) error {
+	wait, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	<-wait.Done()
+	return ctx.Err()
+}
+
+func TestPauseAndStopLetAReceiveReachASlowDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{Journals: []memsqs.Journal{slowDisk{}}})
+		for _, way := range []pubsub.Receiver{q, struct{ *memsqs.Queue }{q}} {
+			for stop, want := range map[time.Duration]string{time.Second: "5 begins a", time.Minute: "12 begins a"} {
+				send(t, q, "a")
+				j := newJournal()
+				c := &pubsub.Consumer{Queue: way, Handler: j.sleeper(0)}
+				time.AfterFunc(2*time.Second, func() { c.Pause(10 * time.Second) })
+				runFor(t, c, stop)
+				require.Equal(t, []string{want}, j.lines)
+				require.LessOrEqual(t, time.Since(j.start), stop+10*time.Second, "the stop does not wait for a long poll")
+			}
+		}
+		require.EqualValues(t, 4, q.Stats().Received)
+	})
+}
