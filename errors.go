@@ -52,7 +52,7 @@ var (
 	// wait time returns it, and only from a standard queue.
 	ErrTooManyInFlight = errors.New("too many messages in flight")
 
-	// ErrQueueFull means that the Limit of a queue is reached.
+	// ErrQueueFull means that the Limit of a queue is reached, or that its disk is nearly full.
 	ErrQueueFull = errors.New("queue is full")
 
 	// ErrBatchEmpty means that a batch has no entries.

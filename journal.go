@@ -187,9 +187,8 @@ func (q *core) withBody(c *Change) (*Change, error) {
 	return &whole, nil
 }
 
-// sync waits until the changes of a call are safe. It returns err, unless a journal has stopped
-// waiting or the queue was closed with an error, for example that of a journal. The queue must not
-// be locked.
+// sync waits until the changes of a call are safe. It returns err, unless a journal has failed or
+// stopped waiting, or the queue was closed with an error. The queue must not be locked.
 func (q *core) sync(ctx context.Context, err error) error {
 	for _, j := range q.config().Journals {
 		var failure error
@@ -203,6 +202,7 @@ func (q *core) sync(ctx context.Context, err error) error {
 		}
 		if failure != nil {
 			q.CloseWithError(failure)
+			err = failure // the queue may have been closed without an error
 		}
 	}
 	if !q.opened.Load() && q.failure != nil {

@@ -296,3 +296,19 @@ func TestCallsDoNotWaitForHungSync(t *testing.T) {
 		}
 	})
 }
+
+// A closingSyncer closes its queue, and then fails.
+type closingSyncer struct{ queue memsqs.AnyQueue }
+
+func (*closingSyncer) Write(*memsqs.Change) error { return nil }
+func (s *closingSyncer) Sync() error {
+	s.queue.Close()
+	return errors.New("no space left")
+}
+
+func TestFailedSyncOfClosedQueueIsReported(t *testing.T) {
+	s := new(closingSyncer)
+	s.queue = newQueue(t, memsqs.Config{Journals: []memsqs.Journal{s}})
+	_, err := s.queue.Send(t.Context(), memsqs.SendInput{Body: "a"})
+	require.EqualError(t, err, "no space left")
+}

@@ -55,10 +55,42 @@ func (q *core) reserveRoom(ctx context.Context, in []SendInput, messages []*mess
 	if q.account == nil {
 		return nil, nil
 	}
-	var u usage
 	if err := q.lockOpen(ctx); err != nil {
 		return nil, err
 	}
+	u := q.newUsage(in, messages)
+	q.unlock()
+	return q.reserve(ctx, u)
+}
+
+// lockToSend is lockOpen, but returns ErrQueueFull if the store has no room for the messages.
+func (q *core) lockToSend(ctx context.Context, in []SendInput, messages []*message) error {
+	if err := q.lockOpen(ctx); err != nil || q.storeAdmits == nil {
+		return err
+	}
+	u := q.newUsage(in, messages)
+	for i := range in {
+		u.bytes += len(in[i].TraceHeader) * min(1, u.messages)
+	}
+	if err := q.admit(u); err != nil {
+		q.unlock()
+		return q.sync(ctx, err) // changes that wait may free room
+	}
+	return nil
+}
+
+// admit asks the store for room. q.mu must be held.
+func (q *core) admit(u usage) error {
+	if q.storeAdmits != nil && u.bytes > 0 {
+		if err := q.storeAdmits(u.messages, u.bytes); err != nil {
+			return q.errorf(ErrQueueFull, "%v", err)
+		}
+	}
+	return nil
+}
+
+// newUsage returns the usage of the messages that are neither nil nor duplicates. q.mu must be held.
+func (q *core) newUsage(in []SendInput, messages []*message) (u usage) {
 	for i, m := range messages {
 		if m == nil {
 			continue
@@ -70,8 +102,7 @@ func (q *core) reserveRoom(ctx context.Context, in []SendInput, messages []*mess
 		}
 		u.add(m.usage())
 	}
-	q.unlock()
-	return q.reserve(ctx, u)
+	return u
 }
 
 // usage returns what m counts towards a Limit.

@@ -39,6 +39,11 @@ type Snapshot struct {
 	// while it is locked, just before each EventSent, and keeps the result in place of the body. If the
 	// result is nil, the queue keeps the body. The store must be a [LazyJournal].
 	StoreBody func(body string) StoredBody
+
+	// Admit is for a store whose room is limited. It can be nil. The queue calls it while it is locked,
+	// before it stores new messages, and with 0 messages before it adds attributes to a dead letter. If
+	// Admit returns an error, the call returns [ErrQueueFull] with its text.
+	Admit func(messages, bytes int) error
 }
 
 // age returns how old the queue of a snapshot is. A nil snapshot is that of a new queue.
@@ -57,7 +62,7 @@ func (q *core) restore(s *Snapshot) {
 	if s.Key != [2]uint64{} {
 		q.key = s.Key
 	}
-	q.findQueue, q.storeBody = s.Queue, s.StoreBody
+	q.findQueue, q.storeBody, q.storeAdmits = s.Queue, s.StoreBody, s.Admit
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
 	q.visible.trialsEnd = maxInstant
 	var ids []restoredID

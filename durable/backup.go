@@ -3,17 +3,21 @@ package durable
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+
+	_ "modernc.org/sqlite" // the driver
 )
 
 // Backup writes a copy of the store to a new file, while the queues go on working. The copy has all
 // changes that were made before the call. It is complete and on disk when it appears at path.
 //
+// Backup refuses to take room that the store needs on its own volume.
 // If path exists, Backup returns [fs.ErrExist]. [Store.Close] waits for a running Backup, so end
 // ctx first. To use the copy, call [Restore].
 func (s *Store) Backup(ctx context.Context, path string) error {
@@ -26,13 +30,13 @@ func (s *Store) Backup(ctx context.Context, path string) error {
 	if err := s.Sync(ctx); err != nil {
 		return err
 	}
-	if err := backup(ctx, s.path, path); err != nil {
+	if err := s.backup(ctx, path); err != nil {
 		return s.wrap(fmt.Errorf("backup to %s: %w", path, err))
 	}
 	return nil
 }
 
-func backup(ctx context.Context, from, to string) error {
+func (s *Store) backup(ctx context.Context, to string) error {
 	to, err := resolve(to)
 	if err != nil {
 		return err
@@ -42,12 +46,15 @@ func backup(ctx context.Context, from, to string) error {
 			return fmt.Errorf("%s: %w", filepath.Base(name), fs.ErrExist)
 		}
 	}
-	copied, err := copyBeside(ctx, from, to)
+	copied, err := copyBeside(ctx, s.path, to, &s.db.volume)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(copied)
-	return rename(copied, to)
+	if err = rename(copied, to); err != nil {
+		os.Remove(to) // its name may not be on disk
+	}
+	return err
 }
 
 // Restore replaces the store at path with a copy of a backup. If the store is open, Restore returns
@@ -69,7 +76,7 @@ func restore(ctx context.Context, backup, path string) error {
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return err
 	}
-	copied, err := copyBeside(ctx, backup, path)
+	copied, err := copyBeside(ctx, backup, path, nil)
 	if err != nil {
 		return err
 	}
@@ -106,7 +113,8 @@ func restore(ctx context.Context, backup, path string) error {
 }
 
 // copyBeside copies a store to a temporary file beside path, and returns the name of that file.
-func copyBeside(ctx context.Context, from, path string) (string, error) {
+// If the store is open, v is its volume.
+func copyBeside(ctx context.Context, from, path string, v *volume) (string, error) {
 	source, err := connect(from, "ro")
 	if err != nil {
 		return "", err
@@ -119,14 +127,31 @@ func copyBeside(ctx context.Context, from, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// SQLite's backup API starts again after each commit, so it never ends in a busy store.
-	_, err = source.ExecContext(ctx, "VACUUM INTO ?", f.Name())
+	if v != nil {
+		defer v.release(f)
+		err = v.claim(f)
+	}
+	if err == nil {
+		err = vacuumInto(ctx, from, f.Name())
+	}
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(f.Name())
 		os.Remove(f.Name() + "-journal")
 		return "", err
 	}
 	return f.Name(), nil
+}
+
+// vacuumInto copies a database. SQLite's backup API starts again after each commit, so it never ends
+// in a busy store.
+func vacuumInto(ctx context.Context, from, to string) error {
+	db, err := sql.Open("sqlite", fileURL(from, "ro")+"&_pragma=busy_timeout(10000)")
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	_, err = db.ExecContext(ctx, "VACUUM INTO ?", to)
+	return err
 }
 
 // rename renames a file so that the new name survives a power cut.

@@ -2,38 +2,44 @@ package durable
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/memsqs/memsqs"
 )
 
-// A batch has the changes that one transaction writes. It has the latest state of each message, not its history. So a
-// message that is sent and deleted between two transactions is never written.
+// A batch has the changes for which a group of calls waits. They are one transaction, except
+// around a purge, or if the disk has no room for a large one.
 type batch struct {
+	*transaction                // takes changes; the last of sealed while the batch is written
+	sealed       []*transaction // in order
+	admitted     int64          // bytes that the file can grow by
+
+	urgent  bool // do not wait for the end of a SyncInterval
+	tidy    bool // give space back
+	sync    bool // make this batch and all earlier ones safe
+	started time.Time
+
+	done chan struct{} // nil until the batch has a writer; closed when it is written, or has failed
+	err  error         // the result, when done is closed
+}
+
+// A transaction has the latest state of each changed message, not its history. So a message that is
+// sent and deleted between two transactions is never written.
+type transaction struct {
+	cleared   *clearing       // comes before the other changes; or nil
 	rows      map[rowKey]*row // to insert or update
 	spare     *row            // a removed row, for put to use again; with a SyncInterval, this saves 5 to 10 % of the time
 	bytes     int             // of rows
 	deleted   []deletedRow
 	oldBodies []int64 // to delete
-	freed     int     // bytes of deleted bodies and attributes
-	cleared   []clearing
 	removed   []removedMessage
 	damaged   []damagedMessage
 	forgotten []columns // the keys of damaged rows of the table removed
 	queues    []*queue  // those that have changed
-	tidy      bool      // give space back
 
 	// seal sets these.
 	states    []queue // copies of queues
 	newBodies []*body
-	started   time.Time
-
-	malformed error // of the first try; see database.write
-
-	timer bool          // a timer will write the batch
-	done  chan struct{} // nil until the batch has a writer; closed when it is safe, or has failed
-	err   error         // the result, when done is closed
 }
 
 // A rowKey is the key of a row in the table messages. Rows of messages that have not arrived yet have negative numbers.
@@ -55,7 +61,8 @@ type deletedRow struct {
 	attributes bool // it has a row in the table attributes
 }
 
-// A clearing removes the messages of a queue, or the whole queue.
+// A clearing removes the messages that are in a queue, or the whole queue with those that have not
+// arrived yet.
 type clearing struct {
 	queue int64
 	whole bool
@@ -78,9 +85,24 @@ type damagedMessage struct {
 	queue, id string
 }
 
-func newBatch() *batch { return &batch{rows: make(map[rowKey]*row)} }
+func newBatch() *batch             { return &batch{transaction: newTransaction()} }
+func newTransaction() *transaction { return &transaction{rows: make(map[rowKey]*row)} }
 
-func (b *batch) empty() bool { return len(b.queues) == 0 && len(b.cleared) == 0 && !b.tidy }
+func (b *batch) empty() bool { return len(b.queues) == 0 && len(b.sealed) == 0 && !b.tidy && !b.sync }
+
+// cut starts a new transaction in the next batch. s.mu must be held.
+func (s *Store) cut() {
+	s.next.seal(s.bodies.lastID.Load())
+	s.next.transaction, s.next.urgent = newTransaction(), true
+}
+
+// cutIfLarge keeps a transaction small enough for the disk. Call it between two changes, where a
+// crash does no harm. s.mu must be held.
+func (s *Store) cutIfLarge() {
+	if b := s.next; int64(len(b.rows)+len(b.deleted)+len(b.removed)+len(b.damaged)+b.bytes/rowInWAL) >= s.stepRows {
+		s.cut()
+	}
+}
 
 // So many rows or bytes can wait for the end of a SyncInterval. Then calls wait for a write, so that
 // the program cannot send faster than the disk writes, and the WAL stays small.
@@ -90,7 +112,7 @@ const (
 )
 
 func (b *batch) full() bool {
-	return len(b.rows)+len(b.deleted)+len(b.removed) >= maxWaiting || b.bytes >= maxWaitingBytes
+	return b.urgent || len(b.rows)+len(b.deleted)+len(b.removed) >= maxWaiting || b.bytes >= maxWaitingBytes
 }
 
 // put notes the latest state of a message.
@@ -125,8 +147,7 @@ func (b *batch) remove(k rowKey, r *memsqs.Record) {
 		b.spare, b.bytes = old, b.bytes-old.bytes
 	}
 	if old == nil || !old.isNew {
-		size := attributesSize(r)
-		b.deleted, b.freed = append(b.deleted, deletedRow{k, size > maxInline}), b.freed+size
+		b.deleted = append(b.deleted, deletedRow{k, attributesSize(r) > maxInline})
 	}
 }
 
@@ -135,38 +156,18 @@ func (b *batch) removeBody(r *memsqs.Record) {
 	if body := bodyOf(r); body != nil {
 		body.cache.remove(body)
 		if body.inFile {
-			b.oldBodies, b.freed = append(b.oldBodies, body.id), b.freed+body.Len()
+			b.oldBodies = append(b.oldBodies, body.id)
 		}
 	}
 }
 
-// clear removes the messages that are in the queue, or the whole queue with those that have not arrived yet.
-func (b *batch) clear(q *queue, whole bool) {
-	for k, row := range b.rows {
-		if k.queue == q.id && (whole || k.number > 0) {
-			b.removeBody(&row.Record)
-			b.remove(k, &row.Record)
-		}
-	}
-	b.removed = slices.DeleteFunc(b.removed, func(m removedMessage) bool { return m.key.queue == q.id })
-	before := len(b.damaged)
-	b.damaged = slices.DeleteFunc(b.damaged, func(m damagedMessage) bool {
-		return m.key.queue == q.id && (whole || m.key.number > 0)
-	})
-	q.damaged -= int64(before - len(b.damaged))
-	if whole {
-		b.queues = slices.DeleteFunc(b.queues, func(other *queue) bool { return other == q })
-	}
-	b.cleared = append(b.cleared, clearing{q.id, whole})
-}
-
-// seal ends the batch: later changes go to the next one. Store.mu must be held.
+// seal ends the transaction. Store.mu must be held.
 func (b *batch) seal(lastBody int64) {
-	b.started = time.Now()
+	b.sealed = append(b.sealed, b.transaction)
 	for _, q := range b.queues {
 		q.lastBody = lastBody
 		b.states = append(b.states, *q)
-		q.changed, q.newMetadata = false, false
+		q.changed, q.newMetadata, q.forgetBefore = false, false, 0
 	}
 	for _, row := range b.rows {
 		if body := bodyOf(&row.Record); body != nil && !body.inFile {

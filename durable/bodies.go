@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	sqlite3 "modernc.org/sqlite/lib"
-
 	"github.com/memsqs/memsqs"
 )
 
@@ -121,7 +119,7 @@ func (b *body) matches(text string) bool {
 // readBody returns a body, or nothing if it is gone or its pages are damaged.
 func (d *database) readBody(id int64) (string, error) {
 	rows, err := d.read("SELECT body FROM bodies WHERE id = ?", id)
-	if hasCode(err, sqlite3.SQLITE_CORRUPT) {
+	if err == errMalformed {
 		return "", nil
 	}
 	if len(rows) == 0 {

@@ -1,107 +1,169 @@
 package durable
 
 import (
-	"context"
-	"database/sql"
 	"errors"
+	"fmt"
 	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
-	"modernc.org/sqlite"
+	"modernc.org/libc"
+	sqlite3 "modernc.org/sqlite/lib"
 )
 
 // A conn is a connection to an SQLite database. One goroutine can use it at a time.
+//
+// It calls the C API, because database/sql hides errno. SQLite reports a read that fails with EIO as
+// SQLITE_CORRUPT, so only errno tells a failing disk from a damaged file.
 type conn struct {
-	*sql.Conn
-	db         *sql.DB
-	statements map[string]*sql.Stmt
+	tls        *libc.TLS
+	db         uintptr // 0 after close
+	statements map[string]statement
+}
+
+// A statement is the first statement of a text, prepared.
+type statement struct {
+	handle uintptr
+	rest   string
 }
 
 // connect opens a file that exists. The mode is "ro" or "rw".
 func connect(path, mode string) (*conn, error) {
+	name, err := libc.CString(fileURL(path, mode))
+	if err != nil {
+		return nil, err
+	}
+	c := &conn{tls: libc.NewTLS(), statements: make(map[string]statement)}
+	const flags = sqlite3.SQLITE_OPEN_READWRITE | sqlite3.SQLITE_OPEN_URI | sqlite3.SQLITE_OPEN_NOMUTEX
+	out := c.tls.Alloc(8)
+	code := sqlite3.Xsqlite3_open_v2(c.tls, name, out, flags, 0)
+	c.db = libc.AtomicLoadPUintptr(out)
+	c.tls.Free(8)
+	libc.Xfree(c.tls, name)
+	if err := c.check(code); err != nil {
+		c.close()
+		return nil, err
+	}
+	sqlite3.Xsqlite3_busy_timeout(c.tls, c.db, 10_000)
+	return c, nil
+}
+
+func fileURL(path, mode string) string {
 	path = filepath.ToSlash(path)
 	if !strings.HasPrefix(path, "/") {
 		path = "/" + path // C:/queues.db
 	}
-	name := url.URL{Scheme: "file", Path: path, RawQuery: "_pragma=busy_timeout(10000)&mode=" + mode}
-	db, err := sql.Open("sqlite", name.String())
-	if err != nil {
-		return nil, err
-	}
-	c, err := db.Conn(context.Background())
-	if err != nil {
-		db.Close()
-		return nil, err
-	}
-	return &conn{c, db, make(map[string]*sql.Stmt)}, nil
+	return (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=" + mode}).String()
 }
 
 // close closes c, which can be nil, and rolls its transaction back.
 func (c *conn) close() error {
-	if c == nil {
+	if c == nil || c.db == 0 {
 		return nil
 	}
-	c.exec("ROLLBACK")
-	c.Close()
-	return c.db.Close()
+	defer func() { c.db = 0; c.tls.Close() }()
+	for _, s := range c.statements {
+		sqlite3.Xsqlite3_finalize(c.tls, s.handle)
+	}
+	return c.check(sqlite3.Xsqlite3_close(c.tls, c.db))
 }
 
-// prepare returns a prepared statement. SQLite needs more time to read a statement than to execute it.
-func (c *conn) prepare(statement string) (*sql.Stmt, error) {
-	if s := c.statements[statement]; s != nil {
+// prepare keeps its results. SQLite needs more time to read a statement than to execute it.
+func (c *conn) prepare(text string) (statement, error) {
+	s, ok := c.statements[text]
+	if ok {
 		return s, nil
 	}
-	s, err := c.PrepareContext(context.Background(), statement)
-	if err == nil {
-		c.statements[statement] = s
+	p, err := libc.CString(text)
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	defer libc.Xfree(c.tls, p)
+	out := c.tls.Alloc(16)
+	defer c.tls.Free(16)
+	if err := c.check(sqlite3.Xsqlite3_prepare_v3(c.tls, c.db, p, -1, sqlite3.SQLITE_PREPARE_PERSISTENT, out, out+8)); err != nil {
+		return s, err
+	}
+	s = statement{libc.AtomicLoadPUintptr(out), strings.TrimSpace(text[libc.AtomicLoadPUintptr(out+8)-p:])}
+	c.statements[text] = s
+	return s, nil
 }
 
-// change executes a statement and returns how many rows it has changed.
-func (c *conn) change(statement string, args ...any) (int64, error) {
-	s, err := c.prepare(statement)
-	if err != nil {
-		return 0, err
+// rows executes one or more statements, and returns the rows of the last one.
+func (c *conn) rows(statements string, args ...any) (all []columns, err error) {
+	if c.db == 0 {
+		return nil, os.ErrClosed
 	}
-	result, err := s.Exec(args...)
-	if err != nil {
-		return 0, err
+	for s := (statement{rest: statements}); s.rest != "" && err == nil; {
+		libc.AtomicStorePInt32(libc.X__errno_location(c.tls), 0)
+		if s, err = c.prepare(s.rest); err == nil {
+			all, err = c.run(s.handle, args)
+		}
 	}
-	return result.RowsAffected()
+	return all, err
+}
+
+func (c *conn) run(s uintptr, args []any) (all []columns, err error) {
+	defer sqlite3.Xsqlite3_clear_bindings(c.tls, s)
+	defer sqlite3.Xsqlite3_reset(c.tls, s)
+	for i, arg := range args[:sqlite3.Xsqlite3_bind_parameter_count(c.tls, s)] {
+		if err := c.check(c.bind(s, int32(i+1), arg)); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		if code := sqlite3.Xsqlite3_step(c.tls, s); code == sqlite3.SQLITE_DONE {
+			return all, nil
+		} else if code != sqlite3.SQLITE_ROW {
+			return nil, c.check(code)
+		}
+		row := make(columns, sqlite3.Xsqlite3_column_count(c.tls, s))
+		for i := range row {
+			switch v := sqlite3.Xsqlite3_column_value(c.tls, s, int32(i)); sqlite3.Xsqlite3_value_type(c.tls, v) {
+			case sqlite3.SQLITE_INTEGER:
+				row[i] = sqlite3.Xsqlite3_value_int64(c.tls, v)
+			case sqlite3.SQLITE_FLOAT:
+				row[i] = sqlite3.Xsqlite3_value_double(c.tls, v)
+			case sqlite3.SQLITE_TEXT, sqlite3.SQLITE_BLOB:
+				row[i] = string(libc.GoBytes(sqlite3.Xsqlite3_value_blob(c.tls, v), int(sqlite3.Xsqlite3_value_bytes(c.tls, v))))
+			}
+		}
+		all = append(all, row)
+	}
+}
+
+func (c *conn) bind(s uintptr, i int32, arg any) (code int32) {
+	switch arg := arg.(type) {
+	case nil:
+		return sqlite3.SQLITE_OK
+	case int64:
+		return sqlite3.Xsqlite3_bind_int64(c.tls, s, i, arg)
+	case float64:
+		return sqlite3.Xsqlite3_bind_double(c.tls, s, i, arg)
+	case string:
+		const transient = ^uintptr(0) // SQLite makes a copy
+		p := c.tls.Alloc(len(arg) + 1)
+		defer c.tls.Free(len(arg) + 1)
+		copy(libc.GoBytes(p, len(arg)), arg)
+		return sqlite3.Xsqlite3_bind_text(c.tls, s, i, p, int32(len(arg)), transient)
+	}
+	return sqlite3.SQLITE_MISMATCH
 }
 
 // exec executes one or more statements.
 func (c *conn) exec(statements string, args ...any) error {
-	_, err := c.change(statements, args...)
+	_, err := c.rows(statements, args...)
 	return err
 }
 
-// rows returns all rows of a query.
-func (c *conn) rows(query string, args ...any) (all []columns, err error) {
-	s, err := c.prepare(query)
-	if err != nil {
-		return nil, err
+// change is exec, and returns how many rows the last statement has changed.
+func (c *conn) change(statements string, args ...any) (int64, error) {
+	if err := c.exec(statements, args...); err != nil {
+		return 0, err
 	}
-	rows, err := s.Query(args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	names, _ := rows.Columns()
-	pointers := make([]any, len(names))
-	for rows.Next() {
-		row := make(columns, len(names))
-		for i := range row {
-			pointers[i] = &row[i]
-		}
-		if err := rows.Scan(pointers...); err != nil {
-			return nil, err
-		}
-		all = append(all, row)
-	}
-	return all, rows.Err()
+	return sqlite3.Xsqlite3_changes64(c.tls, c.db), nil
 }
 
 // row returns the first row of a query, or nil.
@@ -119,8 +181,23 @@ func (c *conn) number(query string, args ...any) (int64, error) {
 	return row.number(), err
 }
 
-// hasCode reports whether err is an error of SQLite with the given primary code.
-func hasCode(err error, code int) bool {
-	e, ok := errors.AsType[*sqlite.Error](err)
-	return ok && e.Code()&0xff == code
+var (
+	errBusy      = errors.New("database is locked")
+	errMalformed = errors.New("database disk image is malformed") // although all reads have succeeded
+)
+
+// check returns the error for the result of a call.
+func (c *conn) check(code int32) error {
+	switch errno := syscall.Errno(libc.AtomicLoadPInt32(libc.X__errno_location(c.tls))); {
+	case code == sqlite3.SQLITE_OK:
+		return nil
+	case code == sqlite3.SQLITE_BUSY:
+		return errBusy
+	// SQLite also looks for files that need not exist.
+	case errno != 0 && errno != syscall.ENOENT && (code == sqlite3.SQLITE_CORRUPT || code == sqlite3.SQLITE_IOERR):
+		return fmt.Errorf("disk I/O error: %w", errno)
+	case code == sqlite3.SQLITE_CORRUPT:
+		return errMalformed
+	}
+	return fmt.Errorf("%s (%d)", libc.GoString(sqlite3.Xsqlite3_errmsg(c.tls, c.db)), code)
 }

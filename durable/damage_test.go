@@ -70,7 +70,7 @@ func TestDamage(t *testing.T) {
 	require.NoError(t, err)
 	random := rand.New(rand.NewPCG(1, 2))
 	found := 0
-	for i := range 200 {
+	for i := range trials(30, 200) {
 		damaged := bytes.Clone(content)
 		at := 1 + random.IntN(len(damaged)-1)
 		switch i % 10 {
@@ -95,5 +95,5 @@ func TestDamage(t *testing.T) {
 		}
 		require.NoError(t, s.Close())
 	}
-	require.Greater(t, found, 50)
+	require.Greater(t, found, trials(5, 50))
 }

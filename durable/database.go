@@ -4,29 +4,31 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// A database is the SQLite database in the file of a store. Except for read and closing, only the
+// A database is the SQLite database in the file of a store. Except for read, volume and closing, only the
 // goroutine that writes a batch uses it.
 type database struct {
 	// conn writes. Between two batches it stays in a transaction, which keeps other writers out. They
 	// can only come in between one transaction and the next.
 	*conn
 	files   *files
+	volume  volume
+	noSync  bool
 	closing atomic.Bool // ends the wait for another writer
 
 	begun   time.Time         // of the transaction; zero if there is none
 	version int64             // changes when another connection has written
 	tables  string            // their definitions
 	written map[int64]columns // the rows that this store has written to the table queues
+	newWAL  bool              // the next transaction may be the first of the WAL
 	space
 
 	readMu sync.Mutex // guards reader; no other mutex is locked while this one is
@@ -39,16 +41,17 @@ func openDatabase(path string, opts Options) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &database{files: files, written: make(map[int64]columns)}
-	d.walSize = cmp.Or(opts.walSize, walSize)
-	if err := d.open(opts); err != nil {
+	d := &database{files: files, noSync: opts.noSync, written: make(map[int64]columns)}
+	d.volume = volume{files: files, backups: make(map[*os.File]int64)}
+	d.walSize = cmp.Or(opts.walSize, d.volume.room().walSize())
+	if err := d.open(); err != nil {
 		d.close()
 		return nil, err
 	}
 	return d, nil
 }
 
-func (d *database) open(opts Options) (err error) {
+func (d *database) open() (err error) {
 	if err := d.files.checkPair(); err != nil {
 		return err
 	}
@@ -59,7 +62,8 @@ func (d *database) open(opts Options) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := d.set(fmt.Sprint("synchronous = ", 2*bit(!opts.noSync)), "fullfsync = 1", "checkpoint_fullfsync = 1"); err != nil {
+	// SQLite syncs what keeps the file whole. To make a commit safe, the store syncs the WAL itself.
+	if err := d.set(fmt.Sprint("synchronous = ", bit(!d.noSync)), "fullfsync = 1", "checkpoint_fullfsync = 1"); err != nil {
 		return err
 	}
 	if mode, err := d.number("PRAGMA auto_vacuum"); err != nil {
@@ -83,10 +87,21 @@ func (d *database) open(opts Options) (err error) {
 	if err := d.files.pin(); err != nil {
 		return err
 	}
+	crashed := sizeOf(d.files.wal.File) > 0
 	if format != schemaVersion || !marked {
 		if err := d.upgrade(format); err != nil {
 			return err
 		}
+	}
+	if err := d.upgradeView(); err != nil {
+		return err
+	}
+	// See files.checkPair. The WAL gets the old cookie, and then a new one.
+	if err := d.exec(fmt.Sprint(writeHeader, "; COMMIT; BEGIN IMMEDIATE; PRAGMA schema_version = ", rand.Int32N(1<<30))); err != nil {
+		return err
+	}
+	if d.pageSize, err = d.number("PRAGMA page_size"); err != nil {
+		return err
 	}
 	if d.version, err = d.number("PRAGMA data_version"); err != nil {
 		return err
@@ -97,10 +112,22 @@ func (d *database) open(opts Options) (err error) {
 	if d.reader, err = connect(d.files.path, "rw"); err != nil {
 		return err
 	}
-	if err := cmp.Or(d.set("busy_timeout = 20"), d.measure()); err != nil {
+	if err := d.set("busy_timeout = 20"); err != nil {
 		return err
 	}
-	return d.commit(false)
+	// After a failed sync, a part of an old WAL may only be in memory. A checkpoint writes it again.
+	return cmp.Or(d.commit(crashed), d.sync())
+}
+
+// writeHeader puts the first page of the file into the WAL.
+var writeHeader = fmt.Sprint("PRAGMA user_version = ", schemaVersion)
+
+// sync makes all commits safe.
+func (d *database) sync() error {
+	if d.noSync {
+		return nil
+	}
+	return d.files.wal.syncData()
 }
 
 // set changes settings, and checks them, because SQLite ignores a setting that it does not know.
@@ -124,7 +151,10 @@ func (d *database) read(query string, args ...any) ([]columns, error) {
 	if d.reader == nil {
 		return nil, os.ErrClosed
 	}
-	return d.reader.rows(query, args...)
+	if rows, err := d.reader.rows(query, args...); err == nil {
+		return rows, nil
+	}
+	return d.reader.rows(query, args...) // one failed read need not stop the store
 }
 
 // begin makes sure that there is a transaction. It waits while another program writes.
@@ -145,12 +175,16 @@ func (d *database) begin() error {
 			return err
 		}
 	}
+	if d.newWAL {
+		d.newWAL = false
+		return d.exec(writeHeader)
+	}
 	return nil
 }
 
 // tryBegin begins a transaction, unless another program writes.
 func (d *database) tryBegin() error {
-	if err := d.exec("BEGIN IMMEDIATE"); hasCode(err, sqlite3.SQLITE_BUSY) {
+	if err := d.exec("BEGIN IMMEDIATE"); err == errBusy {
 		return nil
 	} else if err != nil {
 		return err
@@ -191,9 +225,11 @@ func (d *database) definitions() (string, error) {
 	return fmt.Sprint(rows), err
 }
 
-// commit commits the transaction, which syncs the file, and begins the next one. With tidy, it
-// empties the WAL if it can.
+// commit commits the transaction, and begins the next one. With tidy, it empties the WAL if it can.
 func (d *database) commit(tidy bool) error {
+	if err := d.measure(); err != nil {
+		return err
+	}
 	d.begun = time.Time{}
 	if err := d.exec("COMMIT"); err != nil {
 		return err

@@ -7,7 +7,9 @@
 //
 // A call to a queue returns when its changes are on disk. Calls that wait at the same time share one write, so a store is
 // fast if many goroutines use it. If you can accept that a crash undoes the latest changes, set [Options].SyncInterval.
-// Then calls do not wait.
+// Then calls do not wait. With WriteThrough as well, only a power cut or a crash of the system can undo changes.
+//
+// When the disk is nearly full, sends return [memsqs.ErrQueueFull], and the queues can still be drained.
 //
 // # After a restart
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"time"
+	"weak"
 
 	"github.com/memsqs/memsqs"
 )
@@ -110,6 +111,8 @@ func (s *Store) countUptime(q *queue, k *keeper, passed time.Duration) {
 		}
 		q.uptime, k.since = q.uptime+passed, now
 		for len(k.messages) > 0 && k.messages[0].until <= q.uptime && !s.next.full() {
+			s.cutIfLarge()
+			s.markChanged(q)
 			s.deleteKept(q, k.messages[0])
 			k.messages = k.messages[1:]
 		}
@@ -139,7 +142,7 @@ func (s *Store) deleteKept(q *queue, m keptMessage) {
 	s.next.deleted = append(s.next.deleted, deletedRow{k, true})
 	s.next.oldBodies = append(s.next.oldBodies, m.bodyID)
 	s.next.tidy = true
-	q.messages--
+	s.count(q, -1)
 	q.expired--
 }
 
@@ -154,4 +157,45 @@ func (s *Store) purgeKept(q *queue) {
 		}
 	}
 	q.keeper, q.expired = nil, 0
+}
+
+// sweepAfter is how long an expired message or deduplication id can stay in the file of an open queue.
+const sweepAfter = time.Minute
+
+// sweepLater makes sure that sweep is called. s.mu must be held.
+func (s *Store) sweepLater(q *queue) {
+	if q.sweeping || q.clock == nil {
+		return
+	}
+	q.sweeping = true
+	store, name, opened := weak.Make(s), q.name, q.opened // the timer must not keep a closed store in memory
+	q.clock.AfterFunc(sweepAfter, func() {
+		if s := store.Value(); s != nil {
+			s.sweep(name, opened)
+		}
+	})
+}
+
+// sweep deletes the expired data of a queue, which does nothing while nobody calls it.
+func (s *Store) sweep(name string, opened int) {
+	open := s.opened(name)
+	if open == nil || open.Err() != nil {
+		return
+	}
+	open.Stats()
+	if s.lockOpen() != nil {
+		return
+	}
+	if q := s.queues[name]; q != nil && q.opened == opened {
+		hasIDs := q.kind == kindFIFO && q.idle <= rememberFor+sweepAfter
+		if hasIDs {
+			q.forgetBefore = q.latest.Age + q.idle - rememberFor
+			s.markChanged(q)
+		}
+		if q.sweeping, q.idle = false, q.idle+sweepAfter; hasIDs || q.messages > q.expired {
+			s.sweepLater(q)
+		}
+	}
+	s.mu.Unlock()
+	journal{s}.Sync()
 }

@@ -28,11 +28,7 @@ func runAt(t *testing.T, path string, now time.Time, cfg memsqs.Config, f func(*
 // Starts with a wrong clock or retention lose nothing, not even the messages that they send.
 func TestWrongStart(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	runs := 20
-	if testing.Short() {
-		runs = 4
-	}
-	for i := range runs {
+	for i := range trials(4, 20) {
 		path, now := newPath(t), []time.Time{sampleTime, time.Unix(0, 0)}[i/2%2]
 		var sent []string
 		var starts []time.Duration
@@ -168,5 +164,26 @@ func TestExpiredMessageKeepsItsDeduplicationID(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, i, q.Stats().Deduplicated)
 		})
+	}
+}
+
+// Messages that expire in an open queue leave the file without a call, and no retention revives them.
+func TestIdleQueueDeletesExpiredMessages(t *testing.T) {
+	for _, how := range []string{"wait", "close", "configure"} {
+		path, clock := newPath(t), memsqs.NewManualClock(sampleTime)
+		opts, cfg := Options{noSync: true, SyncInterval: time.Hour}, memsqs.Config{Name: "orders", Clock: clock, Retention: 90 * time.Second}
+		s := openStore(t, path, opts)
+		q := openIn(t, s, cfg)
+		fill(t, q, 2100, 1) // more than two calls remove
+		clock.Advance(cfg.Retention)
+		switch cfg.Retention = day; how {
+		case "wait":
+			clock.Advance(sweepAfter)
+			require.Zero(t, s.Queues()[0].Messages)
+		case "configure":
+			require.NoError(t, q.Configure(func(c *memsqs.Config) { c.Retention = day }))
+		}
+		require.NoError(t, s.Close())
+		require.Zero(t, openIn(t, openStore(t, path, opts), cfg).Stats().Messages, how)
 	}
 }

@@ -1,11 +1,14 @@
 package durable
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gofrs/flock"
@@ -91,18 +94,60 @@ func lockFiles(path string) (*files, error) {
 // isBackup reports whether the header of the file says that it has no WAL, as after VACUUM INTO.
 func (f *files) isBackup() bool { return f.db.byteAt(18) == 1 }
 
-// checkPair refuses a backup that lies beside the WAL of another file. SQLite would mix the two.
+// checkPair refuses a file that lies beside the WAL of another one. SQLite would mix the two.
 func (f *files) checkPair() error {
-	if wal, err := os.Stat(f.path + "-wal"); err == nil && wal.Size() > 0 && f.isBackup() {
-		return fmt.Errorf("the file is a backup, but %s belongs to the file that it replaced; move the -wal file away", wal.Name())
+	wal, err := os.Open(f.path + "-wal")
+	if err != nil {
+		return nil // there is none, or SQLite reports the error
 	}
-	return nil
+	defer wal.Close()
+	foreign, err := f.isForeign(wal)
+	if foreign && (err == nil || err == io.EOF) {
+		return fmt.Errorf("the file is a backup, but %s belongs to the file that it replaced; move the -wal file away", wal.Name())
+	} else if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// isForeign compares the schema cookie of the file with those in the valid frames of a WAL; see
+// sqlite.org/fileformat.html. Each start gives the file a random cookie, and each WAL starts with
+// the cookie of its file. A change to the schema adds 1.
+func (f *files) isForeign(wal *os.File) (foreign bool, err error) {
+	var db [44]byte
+	var header [32]byte
+	_, err1 := f.db.ReadAt(db[:], 0)
+	_, err2 := wal.ReadAt(header[:], 0)
+	if err := cmp.Or(err1, err2); err != nil || f.isBackup() {
+		return err == nil, err
+	}
+	word := binary.BigEndian.Uint32
+	order := []binary.ByteOrder{binary.LittleEndian, binary.BigEndian}[header[3]&1]
+	sum1, sum2 := word(header[24:]), word(header[28:])
+	frame := make([]byte, 24+min(max(512, word(header[8:])&^7), 1<<16))
+	for at := int64(len(header)); ; at += int64(len(frame)) {
+		if _, err := wal.ReadAt(frame, at); err != nil {
+			return foreign, err
+		}
+		for b := range slices.Chunk(slices.Concat(frame[:8], frame[24:]), 8) {
+			sum1 += order.Uint32(b) + sum2
+			sum2 += order.Uint32(b[4:]) + sum1
+		}
+		if sum1 != word(frame[16:]) || sum2 != word(frame[20:]) {
+			return foreign, nil
+		}
+		if word(frame) == 1 { // the number of the page
+			if foreign = word(frame[24+40:])-word(db[40:]) > 1000; !foreign {
+				return false, nil
+			}
+		}
+	}
 }
 
 // pin notes which files SQLite has opened, and keeps other processes from deleting them where the
 // system allows it.
 func (f *files) pin() error {
-	if err := errors.Join(f.wal.open(f.path+"-wal", os.O_RDONLY), f.shm.open(f.path+"-shm", os.O_RDONLY)); err != nil {
+	if err := errors.Join(f.wal.open(f.path+"-wal", os.O_RDWR), f.shm.open(f.path+"-shm", os.O_RDONLY)); err != nil {
 		return err
 	}
 	return f.lockShared()

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"cmp"
+	"os"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -46,4 +47,13 @@ func (f *watchedFile) inPlace() bool {
 	err := unix.Statx(unix.AT_FDCWD, f.Name(), 0, unix.STATX_INO, &now)
 	was := f.info.Sys().(*syscall.Stat_t)
 	return err == nil && now.Ino == was.Ino && unix.Mkdev(now.Dev_major, now.Dev_minor) == uint64(was.Dev) || f.sameFile()
+}
+
+// syncData is Sync without the times of the file, which can cost a second write.
+func (f *watchedFile) syncData() error {
+	for {
+		if err := unix.Fdatasync(int(f.Fd())); err != unix.EINTR {
+			return os.NewSyscallError("fdatasync", err)
+		}
+	}
 }

@@ -93,3 +93,25 @@ func TestNamesOfSQLiteAreRefused(t *testing.T) {
 		require.NotZero(t, fileSize(t, name))
 	}
 }
+
+// A copy that has been used is refused beside the WAL of another start, and stays as it is.
+func TestUsedBackupBesideOldWAL(t *testing.T) {
+	path, backup := newPath(t), newPath(t)
+	opts := Options{noSync: true, walSize: 50_000}
+	s, q := openOrders(t, path, opts)
+	send(t, q, "a")
+	require.NoError(t, s.Backup(t.Context(), backup))
+	require.NoError(t, openStore(t, backup, opts).Close())
+	content, err := os.ReadFile(backup)
+	require.NoError(t, err)
+	for i := range 12 { // over several checkpoints
+		send(t, q, "b")
+		_, own := openOrders(t, crash(t, path), opts)
+		require.Equal(t, i+2, own.Stats().Messages)
+		mixed := crash(t, path)
+		require.NoError(t, os.WriteFile(mixed, content, 0o600))
+		require.ErrorContains(t, errorOf(Open(mixed, opts)), "move the -wal file away")
+		after, _ := os.ReadFile(mixed)
+		require.Equal(t, content, after)
+	}
+}

@@ -18,6 +18,7 @@ func (f *files) lockOwner() error {
 // lockShared locks again, because SQLite unlocks the whole file before it starts a WAL.
 func (f *files) lockShared() error { return f.lockOwner() }
 
-func (f *files) unlockOwner()        {}
-func (f *files) unlockShared()       {}
-func (f *watchedFile) inPlace() bool { return f.sameFile() }
+func (f *files) unlockOwner()          {}
+func (f *files) unlockShared()         {}
+func (f *watchedFile) inPlace() bool   { return f.sameFile() }
+func (f *watchedFile) syncData() error { return f.Sync() }

@@ -1,6 +1,11 @@
 package durable
 
-import "golang.org/x/sys/windows"
+import (
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/windows"
+)
 
 // On Windows, locks belong to their handle, and nobody can remove a file that is open.
 
@@ -17,6 +22,16 @@ func (f *files) unlockOwner() {
 	windows.UnlockFileEx(windows.Handle(f.db.Fd()), 0, 1, 0, &windows.Overlapped{Offset: ownerByte})
 }
 
-func (f *files) lockShared() error   { return nil }
-func (f *files) unlockShared()       {}
-func (f *watchedFile) inPlace() bool { return f.sameFile() }
+func (f *files) lockShared() error     { return nil }
+func (f *files) unlockShared()         {}
+func (f *watchedFile) inPlace() bool   { return f.sameFile() }
+func (f *watchedFile) syncData() error { return f.Sync() }
+
+func diskSpace(f *os.File) (total, free int64) {
+	var available, size uint64
+	dir, err := windows.UTF16PtrFromString(filepath.Dir(f.Name()))
+	if err != nil || windows.GetDiskFreeSpaceEx(dir, &available, &size, nil) != nil {
+		return 0, 0
+	}
+	return int64(size), int64(available)
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"math"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -104,7 +105,10 @@ CREATE TABLE removed (
 	PRIMARY KEY (queue, stored, number)
 ) WITHOUT ROWID;
 CREATE TABLE damaged AS SELECT * FROM messages;
-CREATE VIEW backlog AS
+` + backlogView
+
+// backlogView gets its order from the join. With ORDER BY, even a count would sort all bodies.
+const backlogView = `CREATE VIEW backlog AS
 SELECT
 	q.name AS queue,
 	CASE
@@ -118,10 +122,9 @@ SELECT
 	strftime('%Y-%m-%d %H:%M:%f', sent_at / 1e9, 'unixepoch') AS sent_at,
 	strftime('%Y-%m-%d %H:%M:%f', (due - clock + changed_at) / 1e9, 'unixepoch') AS visible_at,
 	dead_letter_source, m.id
-FROM messages m JOIN queues q ON q.id = m.queue
+FROM (SELECT * FROM queues ORDER BY name LIMIT -1) q CROSS JOIN messages m ON q.id = m.queue
 LEFT JOIN attributes a ON a.queue = m.queue AND a.number = m.number
-LEFT JOIN bodies b ON b.id = m.body_id
-ORDER BY q.name, m.number;
+LEFT JOIN bodies b ON b.id = m.body_id;
 `
 
 // The columns of the table messages, with the attributes wherever they are.
@@ -149,8 +152,11 @@ type message struct {
 func (m *message) columns(k rowKey) columns {
 	attributes := ""
 	if len(m.Attributes) > 0 {
-		text, _ := json.Marshal(m.Attributes)
-		attributes = string(text)
+		var text strings.Builder
+		e := json.NewEncoder(&text)
+		e.SetEscapeHTML(attributesSize(&m.Record) <= maxInline) // escapes can take six times the room
+		e.Encode(m.Attributes)
+		attributes = strings.TrimSpace(text.String())
 	}
 	var id, size, sum int64
 	if b := bodyOf(&m.Record); b != nil {

@@ -175,3 +175,11 @@ func (l *logBuffer) String() string {
 	defer l.mu.Unlock()
 	return string(l.text)
 }
+
+// trials returns the size of a long test: full in CI, and small otherwise.
+func trials(small, full int) int {
+	if os.Getenv("MEMSQS_CI") == "" || testing.Short() {
+		return small
+	}
+	return full
+}

@@ -27,16 +27,16 @@ import (
 //
 // Every second process has a tiny BodyCache. DURABLE_KILLS is the number of kills.
 func TestKill(t *testing.T) {
-	kills, _ := strconv.Atoi(cmp.Or(os.Getenv("DURABLE_KILLS"), "100"))
+	kills, _ := strconv.Atoi(cmp.Or(os.Getenv("DURABLE_KILLS"), fmt.Sprint(trials(4, 100))))
 	path := filepath.Join(t.TempDir(), "queues.db")
 	l := ledger{messages: make(map[string]*entry)}
-	for i := range kills {
+	for i := 0; i < kills || min(l.sends, l.receives, l.deletes, l.deadLetters) <= kills; i++ {
+		require.Less(t, i, kills+100, "the processes do too little")
 		l.cache = int64(i % 2 * tinyCache)
 		l.run(t, path)
 		l.check(t, path)
 	}
 	t.Logf("%d sends, %d receives, %d deletes, %d dead letters, %d messages left", l.sends, l.receives, l.deletes, l.deadLetters, l.left)
-	require.Greater(t, min(l.sends, l.receives, l.deletes, l.deadLetters), kills)
 }
 
 // TestMain is the process that is killed, if KILL_ME is the path of a file.

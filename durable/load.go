@@ -8,8 +8,6 @@ import (
 	"reflect"
 	"time"
 
-	sqlite3 "modernc.org/sqlite/lib"
-
 	"github.com/memsqs/memsqs"
 )
 
@@ -59,6 +57,7 @@ func (s *Store) loadQueues() error {
 		}
 		_, q.metadata, _, q.damaged = c.number(), c.text(), c.number(), c.number()
 		s.queues[q.name] = q
+		d.volume.messages.Add(q.messages)
 		s.lastID, lastBody = max(s.lastID, q.id), max(lastBody, q.lastBody)
 	}
 	s.bodies.lastID.Store(lastBody)
@@ -135,7 +134,7 @@ func (l *loader) snapshot() *memsqs.Snapshot {
 	s := &memsqs.Snapshot{
 		Key:   l.before.key,
 		Mark:  memsqs.Mark{Time: l.now, Age: l.age, Counter: l.before.latest.Counter},
-		Queue: l.store.opened, StoreBody: l.store.bodies.newBody,
+		Queue: l.store.opened, StoreBody: l.store.bodies.newBody, Admit: l.store.admit,
 	}
 	s.Removed = func(yield func(memsqs.Record) bool) { l.err = cmp.Or(l.err, l.removed(yield)) }
 	s.Messages = func(yield func(memsqs.Record) bool) {
@@ -155,9 +154,9 @@ func (l *loader) messages(yield func(memsqs.Record) bool) error {
 	query := fmt.Sprint(selectMessages, ", (SELECT body FROM bodies WHERE ? AND id = body_id)", fromMessages,
 		"WHERE queue = ? AND number > ? ORDER BY number LIMIT ", loadRows)
 	for more := true; more; {
-		rows, err := s.db.read(query, s.opts.BodyCache == 0, q.id, last)
-		if hasCode(err, sqlite3.SQLITE_CORRUPT) { // perhaps only one body
-			rows, err = s.db.read(query, false, q.id, last)
+		rows, err := s.db.read(query, bit(s.opts.BodyCache == 0), q.id, last)
+		if err == errMalformed { // perhaps only one body
+			rows, err = s.db.read(query, bit(false), q.id, last)
 		}
 		if err != nil {
 			return fmt.Errorf("queue %q: %w", q.name, err)
@@ -191,7 +190,7 @@ func (l *loader) messages(yield func(memsqs.Record) bool) error {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		l.queue.messages += found - q.messages
+		s.count(l.queue, found-q.messages)
 		s.markChanged(l.queue)
 	}
 	return nil
@@ -216,6 +215,7 @@ func (l *loader) restart(k rowKey, m *message, intact bool) bool {
 	s, q := l.store, l.queue
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.cutIfLarge()
 	if k.number < 0 {
 		q.lastArrival = max(q.lastArrival, k.number)
 	}
@@ -305,6 +305,11 @@ func (l *loader) finish(opened memsqs.AnyQueue, kind string) error {
 	s, q, expired := l.store, l.queue, len(l.kept.messages)
 	s.mu.Lock()
 	q.kind, q.open, q.expired, q.zeroAt = kind, opened, int64(expired), cmp.Or(l.zeroAt, q.zeroAt)
+	s.opens++
+	q.clock, q.opened, q.sweeping, q.idle, q.forgetBefore = l.kept.clock, s.opens, false, 0, q.latest.Age-rememberFor
+	if q.latest.Counter > 0 || q.messages > 0 {
+		s.sweepLater(q)
+	}
 	if l.zeroAt == 0 && q.zeroAt != 0 { // only together with the corrected time
 		q.zeroAt, q.latest.Time, q.latest.Age = 0, l.now, max(l.age, q.latest.Age)
 	}

@@ -52,6 +52,15 @@ func (d *database) upgrade(format int64) error {
 	return d.exec(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = %d", applicationID, schemaVersion))
 }
 
+// upgradeView replaces the first form of the view backlog, which sorts bodies.
+func (d *database) upgradeView() error {
+	old, err := d.number("SELECT sql LIKE '%ORDER BY q.name, m.number' FROM sqlite_schema WHERE name = 'backlog'")
+	if old == 0 {
+		return err
+	}
+	return d.exec("DROP VIEW backlog;" + backlogView)
+}
+
 // migrate1 converts the tables of format 1. A damaged row keeps a wrong checksum.
 func (d *database) migrate1() error {
 	if err := d.checkQueues(); err != nil {
@@ -110,7 +119,7 @@ func (d *database) migrate1() error {
 		m := removedMessage{rowKey{c.number(), c.number()}, c.text(), c.text(), c.text(), c.duration()}
 		row := m.columns()
 		if !old.intact() {
-			row[len(row)-1] = -1
+			row[len(row)-1] = int64(-1)
 		}
 		return d.exec(insertRemoved, row...)
 	})

@@ -23,11 +23,9 @@ func TestInterruptedMigration(t *testing.T) {
 		return
 	}
 	need(t, "strace")
-	step := 9
+	step := trials(61, 9)
 	if os.Getenv("DURABLE_EVERY_WRITE") != "" {
 		step = 1
-	} else if testing.Short() {
-		step = 29
 	}
 	for _, fault := range []string{"signal=KILL", "error=ENOSPC"} {
 		write := 1
@@ -66,4 +64,12 @@ func TestMigrationKeepsViews(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, rows, got)
 	}
+}
+
+// A count over the view does not read bodies, also in a file that has the view's first form.
+func TestCountReadsNoBodies(t *testing.T) {
+	s := openStore(t, crash(t, "testdata/format2/closed.db"), Options{noSync: true})
+	plan, err := s.db.read("EXPLAIN QUERY PLAN SELECT queue, state, count(*), min(sent_at) FROM backlog GROUP BY queue, state")
+	require.NoError(t, err)
+	require.NotContains(t, fmt.Sprint(plan), "backlog", "the view is a step of its own")
 }

@@ -161,7 +161,7 @@ func TestRecipesAreCurrent(t *testing.T) {
 	for _, block := range codeBlocks(page, "go") {
 		require.Contains(t, string(source), strings.ReplaceAll(block, "durable.", ""))
 	}
-	require.Len(t, codeBlocks(page, "sh"), 6, "a new recipe needs a test")
+	require.Len(t, codeBlocks(page, "sh"), 7, "a new recipe needs a test")
 	mod, err := os.ReadFile("go.mod")
 	require.NoError(t, err)
 	for _, name := range []string{"sqlite", "libc"} {
@@ -205,6 +205,8 @@ func TestRecipeBackupAndRestore(t *testing.T) {
 			if name == "go" {
 				require.NoError(t, backUp(t.Context(), s, filepath.Dir(path)))
 			} else {
+				recipe(t, path, "Backup", i)
+				sent = l.more(t)
 				recipe(t, path, "Backup", i)
 			}
 			backups, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "backup*.db*"))
@@ -269,11 +271,35 @@ func TestRecipeDamage(t *testing.T) {
 	require.Regexp(t, `(?s)\|SHORT\|.*\|LONG-`, recipe(t, path, "Damage", 0))
 	require.NoError(t, s.Close())
 	l.stop()
-	recipe(t, path, "Damage", 1)
+	recipe(t, path, "Damage", 2)
 	s, q = openOrders(t, path, Options{})
 	requireSent(t, q, l.sent)
 	requireNoOrphans(t, s)
 	require.Zero(t, s.Queues()[1].Damaged)
+}
+
+// Messages that can be read again return to their places. The others are set aside once more.
+func TestRecipeBringBack(t *testing.T) {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{})
+	attributes := map[string]memsqs.Attribute{"a": {DataType: "String", StringValue: long("")}}
+	require.NoError(t, errorOf(q.Send(t.Context(), memsqs.SendInput{Body: long("a"), Attributes: attributes})))
+	send(t, q, long("b"), "c")
+	require.NoError(t, s.Close())
+	execute(t, path, "UPDATE bodies SET body = upper(body)")
+	s, q = openOrders(t, path, Options{BodyCache: 1})
+	require.Len(t, q.Peek(3), 1)
+	require.NoError(t, s.Close())
+	execute(t, path, "UPDATE bodies SET body = lower(body) WHERE id = 1")
+	recipe(t, path, "Damage", 1)
+	recipe(t, path, "Damage", 1)
+	var log logBuffer
+	s, q = openOrders(t, path, Options{SetAsideDamaged: true, Logger: log.logger()})
+	msgs := receive(t, q)
+	require.Equal(t, []string{long("a"), "c"}, bodies(msgs))
+	require.Equal(t, attributes, msgs[0].Attributes)
+	require.Equal(t, []QueueInfo{{Name: "orders", Open: true, Messages: 2, Damaged: 1}}, s.Queues())
+	require.Equal(t, 1, strings.Count(log.String(), "\n"))
 }
 
 // A backup from before an upgrade keeps its format, and opens whole.

@@ -28,7 +28,7 @@ func TestPowerLoss(t *testing.T) {
 	calls := systemCalls(t, log)
 
 	random := rand.New(rand.NewPCG(1, 2))
-	for range 50 {
+	for range trials(10, 50) {
 		disk := newDisk()
 		l := ledger{messages: make(map[string]*entry)}
 		for _, c := range calls[:random.IntN(len(calls))] {
@@ -47,7 +47,7 @@ func TestPowerLoss(t *testing.T) {
 // strace runs the process of TestKill until it fails, but not longer than the given time. It returns what the process has
 // printed.
 func strace(path, most string, args ...string) (string, error) {
-	cmd := exec.Command("strace", append(append([]string{"-f"}, args...), os.Args[0])...)
+	cmd := exec.Command("strace", append(append([]string{"-f", "--seccomp-bpf"}, args...), os.Args[0])...)
 	cmd.Env = append(os.Environ(), "KILL_ME="+path, "KILL_ME_AFTER="+most)
 	out, err := cmd.Output()
 	return string(out), err
@@ -57,10 +57,10 @@ func strace(path, most string, args ...string) (string, error) {
 // file.
 func TestFailingDisk(t *testing.T) {
 	need(t, "strace")
-	for _, fault := range []string{"fsync:error=EIO", "pwrite64:error=ENOSPC", "pwrite64:error=EIO"} {
-		for _, when := range []int{2, 5, 10, 20} {
+	for _, fault := range []string{"fdatasync:error=EIO", "pwrite64:error=ENOSPC", "pwrite64:error=EIO"} {
+		for _, when := range []int{20, 2, 5, 10}[:trials(1, 4)] {
 			path := filepath.Join(t.TempDir(), "queues.db")
-			out, err := strace(path, "1m", "-o", os.DevNull, "-e", fmt.Sprintf("inject=%s:when=%d", fault, when))
+			out, err := strace(path, "1m", "-o", os.DevNull, "-e", "trace=pwrite64,fdatasync", "-e", fmt.Sprintf("inject=%s:when=%d", fault, when))
 			require.Error(t, err, "%s, call %d", fault, when)
 			require.Contains(t, out, "error durable: "+path, "%s, call %d", fault, when)
 			l := ledger{messages: make(map[string]*entry)}

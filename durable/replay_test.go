@@ -19,11 +19,7 @@ import (
 // Queues in a store answer as queues in memory do, even if the store is closed or killed, and opened again, between any
 // two calls. The queues in memory are compared with the reference model in package memsqs.
 func TestReplay(t *testing.T) {
-	seeds := uint64(40)
-	if testing.Short() {
-		seeds = 16 // each combination of options twice
-	}
-	for seed := range seeds {
+	for seed := range uint64(trials(8, 40)) { // 8 have each combination of options
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			opts := Options{noSync: true, KeepInFlight: true}

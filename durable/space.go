@@ -7,12 +7,10 @@ import (
 )
 
 const (
-	walSize      = 4 << 20   // bytes after which the WAL is copied into the file, and starts again
-	freePages    = 1024      // can stay in the file for new messages
-	movePages    = 8192      // can move in one transaction
-	stepPages    = 128       // are cut off at a time, if more would have to move
-	stepBodies   = 256       // purged bodies are deleted at a time
-	measureAfter = 256 << 10 // deleted bytes
+	freePages  = 1024 // can stay in the file for new messages
+	movePages  = 8192 // can move in one transaction
+	stepPages  = 128  // are cut off at a time, if more would have to move
+	stepBodies = 256  // purged bodies are deleted at a time
 
 	tidyAfter   = time.Second           // a burst of messages may need the space again
 	tidyPause   = 10 * time.Millisecond // between two steps, for other batches
@@ -21,33 +19,41 @@ const (
 
 // space is what a database knows of the disk space that it can give back.
 type space struct {
-	walSize   int64
+	pageSize  int64
+	walSize   int64 // bytes after which the WAL is copied into the file, and starts again
 	blockedAt int64 // the size of the WAL when a reader kept a checkpoint from its end, or 0
-	freed     int   // bytes, roughly, since measure
+	malformed bool  // a transaction has met a broken page
 	largeWAL  bool
 	sparse    bool          // most of the file is free, or purged
 	shrinking bool          // shrink has begun and has more to do
 	lastStep  time.Duration // how long shrink took
 }
 
-// measure sets d.sparse. A file that shrinks moves its last pages, so a backlog that is being
-// drained waits until little is left to move.
+// measure counts the pages. A file that shrinks moves its last pages, so a backlog that is being
+// drained waits until little is left to move, unless the disk is nearly full.
 func (d *database) measure() error {
 	purged, err1 := d.number("SELECT EXISTS (SELECT * FROM purged_bodies)")
 	free, err2 := d.number("PRAGMA freelist_count")
 	all, err3 := d.number("PRAGMA page_count")
-	d.freed, d.sparse = 0, purged != 0 || free > freePages && free > all/4*3
+	d.volume.size.Store(all * d.pageSize)
+	d.volume.unused.Store(free * d.pageSize)
+	r := d.volume.room()
+	d.sparse = purged != 0 || !d.malformed && (free > freePages && free > all/4*3 || r.free < 2*r.reserve && free*d.pageSize > r.reserve/4)
 	return cmp.Or(err1, err2, err3)
 }
 
 const nextPurged = " WHERE id IN (SELECT id FROM purged_bodies ORDER BY id LIMIT ?1)"
 
-// shrink does one short step: it deletes some purged bodies, or cuts free pages off the file. It
-// can commit, so it must follow all changes of a batch.
+// shrink does one short step: it deletes some purged bodies, or cuts free pages off the file.
 func (d *database) shrink() error {
+	if !d.sparse && !d.shrinking {
+		return nil
+	}
+	most := d.volume.room().stepRows()
+	bodies, pages := min(most, stepBodies), min(most, stepPages)
 	defer func(start time.Time) { d.lastStep = time.Since(start) }(time.Now())
-	deleted, err := d.change("DELETE FROM bodies"+nextPurged+"; DELETE FROM purged_bodies"+nextPurged, stepBodies)
-	if d.shrinking = deleted == stepBodies; err != nil || d.shrinking {
+	deleted, err := d.change("DELETE FROM bodies"+nextPurged+"; DELETE FROM purged_bodies"+nextPurged, bodies)
+	if d.shrinking = deleted == bodies; err != nil || d.shrinking {
 		return err
 	}
 	free, err1 := d.number("PRAGMA freelist_count")
@@ -55,10 +61,9 @@ func (d *database) shrink() error {
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	d.sparse = false
-	if free <= stepPages || min(free, all-free) > movePages {
-		d.shrinking = free > stepPages
-		return d.exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", stepPages))
+	if free <= pages || min(free, all-free) > min(most, movePages) {
+		d.shrinking = free > pages
+		return d.exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages))
 	}
 	// An incremental vacuum searches all free pages for each one that it cuts off, which takes half
 	// a minute for a gigabyte. In mode 1, a commit cuts off all of them in one pass.
@@ -74,8 +79,8 @@ func (d *database) shrink() error {
 
 // skipShrink gives up a step of shrink that has met a broken page.
 func (d *database) skipShrink() error {
-	skipped, err := d.change("PRAGMA auto_vacuum = 2; DELETE FROM purged_bodies"+nextPurged, stepBodies)
-	d.sparse, d.shrinking = false, skipped > 0
+	skipped, err := d.change("PRAGMA auto_vacuum = 2; DELETE FROM purged_bodies"+nextPurged, int64(stepBodies))
+	d.shrinking = skipped > 0
 	return err
 }
 
@@ -86,6 +91,17 @@ func (d *database) limitWAL(size int64, tidy bool) error {
 		d.blockedAt = 0
 	}
 	d.largeWAL = size > 2*d.walSize
+	// A reader makes the WAL grow. If the disk has no room for that, wait for the reader.
+	for d.volume.room().short() && !d.closing.Load() {
+		d.readMu.Lock()
+		complete, err := d.checkpoint("RESTART")
+		d.readMu.Unlock()
+		if err != nil {
+			return err
+		} else if complete {
+			break
+		}
+	}
 	if !tidy && size <= max(d.walSize, d.blockedAt+d.walSize/4) {
 		return nil
 	}
@@ -108,6 +124,7 @@ func (d *database) checkpoint(mode string) (complete bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("the checkpoint failed: %w", err)
 	}
+	d.newWAL = true
 	busy, frames, copied := result.number(), result.number(), result.number()
 	return busy == 0 && copied == frames, nil
 }
@@ -116,7 +133,7 @@ func (d *database) checkpoint(mode string) (complete bool, err error) {
 // must be held, and no batch may be running.
 func (s *Store) tidyLater() {
 	d := s.db
-	s.untidy = d.sparse || d.shrinking
+	s.untidy, s.stepRows = d.sparse || d.shrinking, d.volume.room().stepRows()
 	if s.tidyTimer || s.closed || s.failure != nil || !s.untidy && !d.largeWAL && d.blockedAt == 0 {
 		return
 	}

@@ -50,8 +50,8 @@ func TestFileShrinks(t *testing.T) {
 
 // With much data to move, the file shrinks in steps.
 func TestLargeFileShrinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the test writes 70 MB")
+	if trials(0, 1) == 0 {
+		t.Skip("the test writes 70 MB; set MEMSQS_CI")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		path := newPath(t)

@@ -19,8 +19,8 @@ var (
 	// ErrInUse means that the file is open already, in this process or another one.
 	ErrInUse = errors.New("the file is in use")
 
-	// ErrFailed means that the store could not write to its file, for example because the disk is full. From then on,
-	// all calls to its queues return it. Make room on the disk, close the store, and open the file again. The file has
+	// ErrFailed means that the store could not read or write its file. From then on,
+	// all calls to its queues return it. Remove the cause, close the store, and open the file again. The file has
 	// the changes of all calls that have succeeded, except those of the last SyncInterval.
 	ErrFailed = errors.New("the store has failed")
 
@@ -35,6 +35,11 @@ type Options struct {
 	// interval. This is much faster, but a crash undoes the changes of the last interval: new messages are lost, and
 	// deleted messages are back.
 	SyncInterval time.Duration
+
+	// WriteThrough makes a SyncInterval survive a crash of the program. A call then returns when the
+	// operating system has its changes, and only the sync waits for the end of the interval. A power cut
+	// or a crash of the system can still undo the last interval. Without a SyncInterval, it has no effect.
+	WriteThrough bool
 
 	// KeepInFlight changes what happens to messages that were in flight when the program ended. By default, they are
 	// visible after the restart, because their receivers have ended with the program. With KeepInFlight, they stay
@@ -61,7 +66,7 @@ type Options struct {
 
 	// For tests.
 	noSync  bool  // leaves it to the operating system when to write the file to disk
-	walSize int64 // instead of the constant
+	walSize int64 // instead of room.walSize
 }
 
 // A Store keeps queues in a file. All methods are safe for concurrent use.
@@ -82,8 +87,13 @@ type Store struct {
 	failure error
 	closed  bool
 
-	untidy    bool // the file can shrink
-	tidyTimer bool // a timer will give space back
+	opens     int       // of queues
+	stepRows  int64     // see room
+	warned    time.Time // of a full disk
+	unsynced  bool      // the latest batch has no sync
+	syncTimer bool      // a timer will end the SyncInterval
+	untidy    bool      // the file can shrink
+	tidyTimer bool      // a timer will give space back
 }
 
 // A queue is a queue in the file.
@@ -108,6 +118,13 @@ type queue struct {
 	lastArrival int64
 	newMetadata bool    // since the latest batch
 	keeper      *keeper // or nil
+
+	// For Store.sweep.
+	clock        memsqs.Clock
+	opened       int           // Store.opens at that time
+	sweeping     bool          // a timer is set
+	idle         time.Duration // since the latest change, at least
+	forgetBefore time.Duration // the next batch deletes older deduplication ids
 }
 
 const (
@@ -166,7 +183,7 @@ func openQueue[Q memsqs.AnyQueue](s *Store, cfg memsqs.Config, kind string, crea
 		if earlier.Err() == nil {
 			return none, s.wrap(fmt.Errorf("queue %q is open already", cfg.Name))
 		}
-		s.awaitMoves()
+		s.catchUp()
 	}
 	if err := s.lockOpen(); err != nil {
 		return none, err
@@ -267,14 +284,16 @@ func (s *Store) Remove(name string) error {
 	defer s.opening.Unlock()
 	if q := s.opened(name); q != nil {
 		q.Close()
-		s.awaitMoves()
+		s.catchUp()
 	}
 	if err := s.lockOpen(); err != nil {
 		return err
 	}
 	if q := s.queues[name]; q != nil {
 		delete(s.queues, name)
-		s.next.clear(q, true)
+		s.cut()
+		s.count(q, -q.messages)
+		s.next.cleared = &clearing{q.id, true}
 	}
 	s.mu.Unlock()
 	return s.flush()
@@ -326,8 +345,9 @@ func (s *Store) Close() error {
 	s.closed = true
 	s.mu.Unlock()
 	if closed {
-		return nil
+		return s.Err()
 	}
+	s.catchUp() // so that expired messages cannot return
 	s.closeQueues(s.Err())
 	s.mu.Lock()
 	for _, q := range s.queues {
@@ -352,9 +372,9 @@ func (s *Store) closeQueues(err error) {
 	}
 }
 
-// awaitMoves waits for messages on their way to a queue that has just been closed. Otherwise their
-// rows could appear after the next queue with that name has loaded its own.
-func (s *Store) awaitMoves() {
+// catchUp brings all queues up to date. So it waits for messages on their way to a queue that has just
+// been closed. Their rows must not appear after the next queue with that name has loaded its own.
+func (s *Store) catchUp() {
 	for _, q := range s.allOpened() {
 		q.Stats() // needs the lock that a move holds
 	}

@@ -7,8 +7,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	sqlite3 "modernc.org/sqlite/lib"
 )
 
 const (
@@ -18,61 +16,96 @@ const (
 	whereKey      = " WHERE queue = ? AND number = ?"
 )
 
-// write writes a batch and syncs the file.
+// write writes a batch.
+func (d *database) write(b *batch) error {
+	cleared := false
+	for _, t := range b.sealed {
+		apply := func() error { return d.apply(t) }
+		if err := d.transact(false, apply, func() error { t.oldBodies = nil; return apply() }); err != nil {
+			return err
+		}
+		cleared = cleared || t.cleared != nil
+	}
+	if d.shrinking = d.shrinking || cleared; cleared || b.tidy {
+		if err := d.transact(true, d.shrink, d.skipShrink); err != nil {
+			return err
+		}
+	}
+	if b.sync {
+		return d.sync()
+	}
+	return nil
+}
+
+// transact runs change in a transaction.
 //
 // SQLite can neither delete nor move a body with a broken page. So that such a body does not stop
 // the store at each start, a second try leaves the bodies and the free pages where they are.
-func (d *database) write(b *batch) error {
-	err := d.tryWrite(b)
-	if !hasCode(err, sqlite3.SQLITE_CORRUPT) {
-		return err
+func (d *database) transact(tidy bool, change, secondTry func() error) (err error) {
+	for _, try := range []func() error{change, secondTry} {
+		if err := d.begin(); err != nil {
+			return err
+		}
+		if err = try(); err == nil {
+			return d.commit(tidy)
+		} else if err != errMalformed {
+			break
+		}
+		d.exec("ROLLBACK") // fails if SQLite has done it
+		d.begun, d.malformed = time.Time{}, true
 	}
-	d.exec("ROLLBACK") // fails if SQLite has done it
-	d.begun, b.malformed, b.oldBodies = time.Time{}, err, nil
-	return d.tryWrite(b)
+	return err
 }
 
-func (d *database) tryWrite(b *batch) error {
-	if err := d.begin(); err != nil {
-		return err
-	}
-	for _, step := range []func(*batch) error{d.deleteMessages, d.putMessages, d.setAside, d.putQueues} {
-		if err := step(b); err != nil {
+// apply starts with the steps that can commit.
+func (d *database) apply(t *transaction) error {
+	for _, step := range []func(*transaction) error{d.forgetIDs, d.clear, d.deleteMessages, d.putMessages, d.setAside, d.putQueues} {
+		if err := step(t); err != nil {
 			return err
 		}
 	}
-	if d.freed += b.freed + maxInline*len(b.deleted); b.tidy || d.freed > measureAfter {
-		if err := d.measure(); err != nil {
-			return err
-		}
-	}
-	if len(b.cleared) > 0 || b.tidy && (d.sparse || d.shrinking) {
-		step := d.shrink
-		if b.malformed != nil {
-			step = d.skipShrink
-		}
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return d.commit(b.tidy || len(b.cleared) > 0)
+	return nil
 }
 
-// deleteMessages deletes single rows before it clears queues. The body of such a row may have moved
-// to another queue, and must stay.
-func (d *database) deleteMessages(b *batch) error {
-	for _, row := range b.deleted {
+// inSteps deletes as many rows at a time as the disk has room for, and commits between the steps.
+func (d *database) inSteps(step func(most int64) (deleted int64, err error)) error {
+	for {
+		most := d.volume.room().stepRows()
+		if deleted, err := step(most); err != nil || deleted < most {
+			return err
+		}
+		if err := cmp.Or(d.commit(false), d.begin()); err != nil {
+			return err
+		}
+	}
+}
+
+func (d *database) forgetIDs(t *transaction) error {
+	for i := range t.states {
+		if q := &t.states[i]; q.forgetBefore > 0 {
+			if err := d.deleteRemoved(q.id, q.forgetBefore); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (d *database) deleteRemoved(queue int64, before time.Duration) error {
+	return d.inSteps(func(most int64) (int64, error) {
+		return d.change(`DELETE FROM removed WHERE (queue, stored, number) IN
+			(SELECT queue, stored, number FROM removed WHERE queue = ? AND stored < ? LIMIT ?)`, queue, int64(before), most)
+	})
+}
+
+func (d *database) deleteMessages(t *transaction) error {
+	for _, row := range t.deleted {
 		if err := d.delete(row); err != nil {
 			return err
 		}
 	}
-	for _, id := range b.oldBodies {
+	for _, id := range t.oldBodies {
 		if err := d.exec("DELETE FROM bodies WHERE id = ?", id); err != nil {
-			return err
-		}
-	}
-	for _, c := range b.cleared {
-		if err := d.clear(c); err != nil {
 			return err
 		}
 	}
@@ -97,36 +130,52 @@ func (d *database) changeOne(k rowKey, statement string, args columns) error {
 }
 
 // clear leaves the bodies to shrink. Deleting them at once could need a WAL as large as they are.
-func (d *database) clear(c clearing) error {
-	first := int64(1)
-	if c.whole {
+func (d *database) clear(t *transaction) error {
+	c, first := t.cleared, int64(1)
+	if c == nil {
+		return nil
+	} else if c.whole {
 		first = math.MinInt64
-		delete(d.written, c.queue)
-		if err := d.exec(`DELETE FROM queues WHERE id = ?1; DELETE FROM metadata WHERE queue = ?1;
-			INSERT OR IGNORE INTO purged_bodies SELECT bodies.id FROM damaged JOIN bodies ON bodies.id = body_id
-				WHERE queue = ?1 AND body_id NOT IN (SELECT body_id FROM messages);
-			DELETE FROM damaged WHERE queue = ?1`, c.queue); err != nil {
-			return err
-		}
 	}
-	return d.exec(`INSERT OR IGNORE INTO purged_bodies SELECT body_id FROM messages WHERE queue = ?1 AND number >= ?2 AND body_id > 0;
-		DELETE FROM messages WHERE queue = ?1 AND number >= ?2;
-		DELETE FROM attributes WHERE queue = ?1 AND number >= ?2;
-		DELETE FROM removed WHERE queue = ?1`, c.queue, first)
+	delete(d.written, c.queue)
+	if err := d.inSteps(func(most int64) (int64, error) {
+		row, err := d.row(`SELECT max(number), count(*) FROM
+			(SELECT number FROM messages WHERE queue = ? AND number >= ? ORDER BY number LIMIT ?)`, c.queue, first, most)
+		if err != nil {
+			return 0, err
+		}
+		const these = " WHERE queue = ?1 AND number BETWEEN ?2 AND ?3"
+		return d.change("INSERT OR IGNORE INTO purged_bodies SELECT body_id FROM messages"+these+` AND body_id > 0;
+			UPDATE queues SET messages = messages - ?4 WHERE id = ?1;
+			DELETE FROM attributes`+these+"; DELETE FROM messages"+these, c.queue, first, row[0], row[1])
+	}); err != nil {
+		return err
+	}
+	if err := d.deleteRemoved(c.queue, math.MaxInt64); err != nil || !c.whole {
+		return err
+	}
+	return d.exec(`DELETE FROM queues WHERE id = ?1; DELETE FROM metadata WHERE queue = ?1;
+		INSERT OR IGNORE INTO purged_bodies SELECT bodies.id FROM damaged JOIN bodies ON bodies.id = body_id
+			WHERE queue = ?1 AND body_id NOT IN (SELECT body_id FROM messages);
+		DELETE FROM damaged WHERE queue = ?1`, c.queue)
 }
 
 // putMessages writes in the order of the keys, for which SQLite needs the least time and space.
-func (d *database) putMessages(b *batch) error {
-	slices.SortFunc(b.newBodies, func(x, y *body) int { return cmp.Compare(x.id, y.id) })
-	for _, body := range b.newBodies {
+func (d *database) putMessages(t *transaction) error {
+	slices.SortFunc(t.newBodies, func(x, y *body) int { return cmp.Compare(x.id, y.id) })
+	for _, body := range t.newBodies {
 		if err := d.insertBody(body); err != nil {
 			return err
 		}
 	}
 	state := make(columns, 0, messageColumns)
-	for _, k := range slices.SortedFunc(maps.Keys(b.rows), rowKey.compare) {
+	for _, k := range slices.SortedFunc(maps.Keys(t.rows), rowKey.compare) {
 		var err error
-		if row := b.rows[k]; row.isNew {
+		row := t.rows[k]
+		if text := &row.Failure.Error; *text != "" && !d.volume.room().canGrow(int64(len(*text)*len(t.rows))) {
+			*text = ""
+		}
+		if row.isNew {
 			err = d.insert(k, &row.message)
 		} else {
 			err = d.changeOne(k, "UPDATE messages SET ("+stateColumns+") = ("+stateValues+")"+whereKey, row.appendState(state))
@@ -135,7 +184,7 @@ func (d *database) putMessages(b *batch) error {
 			return err
 		}
 	}
-	for _, m := range b.removed {
+	for _, m := range t.removed {
 		if err := d.exec(insertRemoved, m.columns()...); err != nil {
 			return err
 		}
@@ -156,8 +205,8 @@ func (d *database) insert(k rowKey, m *message) error {
 }
 
 // setAside moves rows to the table damaged. It does not touch their bodies, whose pages may be broken.
-func (d *database) setAside(b *batch) error {
-	for _, m := range b.damaged {
+func (d *database) setAside(t *transaction) error {
+	for _, m := range t.damaged {
 		if err := d.changeOne(m.key, "INSERT INTO damaged "+selectMessages+fromMessages+whereKey, nil); err != nil {
 			return err
 		}
@@ -165,7 +214,7 @@ func (d *database) setAside(b *batch) error {
 			return err
 		}
 	}
-	for _, key := range b.forgotten {
+	for _, key := range t.forgotten {
 		if err := d.exec("DELETE FROM removed WHERE (queue, stored, number) = (?, ?, ?)", key...); err != nil {
 			return err
 		}
@@ -173,15 +222,12 @@ func (d *database) setAside(b *batch) error {
 	return nil
 }
 
-func (d *database) putQueues(b *batch) error {
-	for _, q := range b.states {
+func (d *database) putQueues(t *transaction) error {
+	for _, q := range t.states {
 		d.written[q.id] = q.columns()
 		err := d.exec(insertQueue, d.written[q.id]...)
 		if err == nil && q.newMetadata {
 			err = d.putMetadata(q.id, q.metadata)
-		}
-		if err == nil && q.kind == kindFIFO && len(b.removed) > 0 {
-			err = d.exec("DELETE FROM removed WHERE queue = ? AND stored < ?", q.id, int64(q.latest.Age-rememberFor))
 		}
 		if err != nil {
 			return err

@@ -36,13 +36,17 @@ func (s journal) Write(c *memsqs.Change) error {
 	if q == nil || c.Counter < q.latest.Counter { // as when memsqs.NewQueue gets the Config of a queue of the store
 		return s.wrap(fmt.Errorf("queue %q does not belong to the store; use Store.Queue or Store.FIFOQueue to open it", c.Queue))
 	}
-	q.latest, q.running = c.Mark, true
+	if s.cutIfLarge(); c.Event == memsqs.EventPurged {
+		s.cut()
+	}
+	q.latest, q.running, q.idle = c.Mark, true, 0
+	s.sweepLater(q)
 	s.markChanged(q)
 	m := &c.Message
 	k := rowKey{q.id, int64(m.Position.Number)}
 	if number, ok := q.arriving[m.ID]; ok {
 		delete(q.arriving, m.ID)
-		q.messages--
+		s.count(q, -1)
 		s.next.remove(rowKey{q.id, number}, m)
 		if c.Event == memsqs.EventDeleted { // a duplicate, which does not arrive
 			s.next.removeBody(m)
@@ -51,21 +55,21 @@ func (s journal) Write(c *memsqs.Change) error {
 	}
 	switch c.Event {
 	case memsqs.EventSent, memsqs.EventArrived:
-		q.messages++
+		s.count(q, 1)
 		s.next.insert(k, m, c.Time.Add(m.Position.Stored-c.Age))
 	case memsqs.EventReceived, memsqs.EventVisibilityChanged:
 		s.next.put(k, m)
 	case memsqs.EventPurged:
 		s.purgeKept(q)
-		q.messages = int64(len(q.arriving))
-		s.next.clear(q, false)
+		s.count(q, int64(len(q.arriving))-q.messages)
+		s.next.cleared = &clearing{q.id, false}
 	case memsqs.EventDeleted, memsqs.EventExpired, memsqs.EventMoved:
 		if b := bodyOf(m); b != nil && b.missing.Load() && c.Event != memsqs.EventMoved {
 			s.setAside(q, k, m.ID)
 			go s.flush() // a receive reads its bodies after its sync
 			return nil
 		}
-		q.messages--
+		s.count(q, -1)
 		s.next.remove(k, m)
 		if q.kind == kindFIFO && c.Age-m.Position.Stored < rememberFor {
 			s.next.removed = append(s.next.removed, removedMessage{k, m.ID, m.GroupID, m.DeduplicationID, m.Position.Stored})
@@ -79,7 +83,7 @@ func (s journal) Write(c *memsqs.Change) error {
 		if to.arriving == nil {
 			to.arriving = make(map[string]int64)
 		}
-		to.messages++
+		s.count(to, 1)
 		to.lastArrival++
 		to.arriving[c.Moved.ID] = to.lastArrival
 		s.next.insert(rowKey{to.id, to.lastArrival}, c.Moved, c.Time)
@@ -89,7 +93,7 @@ func (s journal) Write(c *memsqs.Change) error {
 
 // setAside moves a message to the table damaged. s.mu must be held.
 func (s *Store) setAside(q *queue, k rowKey, id string) {
-	q.messages--
+	s.count(q, -1)
 	q.damaged++
 	s.next.damaged = append(s.next.damaged, damagedMessage{k, q.name, id})
 	s.markChanged(q)
@@ -101,19 +105,24 @@ func (s *Store) markChanged(q *queue) {
 		q.changed = true
 		s.next.queues = append(s.next.queues, q)
 	}
-	if s.opts.SyncInterval > 0 && !s.next.timer && !s.closed {
-		s.next.timer = true
-		time.AfterFunc(s.opts.SyncInterval, func() { s.flush() })
+	if s.opts.SyncInterval > 0 && !s.syncTimer && !s.closed {
+		s.syncTimer = true
+		time.AfterFunc(s.opts.SyncInterval, func() {
+			s.mu.Lock()
+			s.syncTimer = false
+			s.mu.Unlock()
+			s.flush()
+		})
 	}
 }
 
 func (s journal) Sync() error { return s.SyncContext(context.Background()) }
 
 func (s journal) SyncContext(ctx context.Context) error {
-	if s.opts.SyncInterval > 0 {
+	if s.opts.SyncInterval > 0 && !s.opts.WriteThrough {
 		return s.syncIfFull(ctx)
 	}
-	return s.Store.Sync(ctx)
+	return s.await(ctx, s.opts.SyncInterval <= 0)
 }
 
 // Flush is Store.Sync for code that only has a queue.
@@ -121,7 +130,7 @@ func (s journal) Flush(ctx context.Context) error { return s.Store.Sync(ctx) }
 
 func (s *Store) syncIfFull(ctx context.Context) error {
 	s.mu.Lock()
-	full, err := s.next.full(), s.failure
+	full, err := s.next.full() || s.next.admitted > s.stepRows*rowInWAL, s.failure
 	s.mu.Unlock()
 	if !full {
 		return err
@@ -136,11 +145,15 @@ func (s *Store) flush() error { return s.Sync(context.Background()) }
 //
 // Code that only has a queue finds the store in the Journals of its Config. That journal has a
 // method Flush(context.Context) error, which calls Sync.
-func (s *Store) Sync(ctx context.Context) error {
+func (s *Store) Sync(ctx context.Context) error { return s.await(ctx, true) }
+
+// await returns when all earlier changes are in the file, and with sync on disk.
+func (s *Store) await(ctx context.Context, sync bool) error {
 	// The first caller that needs a batch writes it, after the batch before it. Meanwhile, the other
 	// callers wait, and new changes go to the next batch.
 	s.mu.Lock()
 	b := s.next
+	b.sync = b.sync || sync && (s.unsynced || !b.empty())
 	if b.empty() {
 		b = s.running // nothing is new: wait for this batch
 	}
@@ -210,22 +223,26 @@ func (s *Store) write(b, earlier *batch) {
 	s.mu.Lock()
 	b.seal(s.bodies.lastID.Load())
 	s.next, s.running = newBatch(), b
-	b.err = s.failure
+	b.err, b.started, s.unsynced = s.failure, time.Now(), !b.sync
 	s.mu.Unlock()
 
+	malformed := s.db.malformed
 	if b.err == nil {
 		if err := s.db.write(b); err != nil {
 			b.err = s.fail(err)
 		}
 	}
-	if b.err == nil {
-		for _, body := range b.newBodies {
+	if s.db.malformed && !malformed {
+		s.logger().Error("durable: a page of the file is broken, so some space cannot be used again")
+	}
+	for _, t := range b.sealed {
+		if b.err != nil {
+			break
+		}
+		for _, body := range t.newBodies {
 			s.bodies.add(body, body.text)
 		}
-		if b.malformed != nil {
-			s.logger().Error("durable: a page of the file is broken, so some space cannot be used again", "error", b.malformed)
-		}
-		for _, m := range b.damaged {
+		for _, m := range t.damaged {
 			s.logger().Error("durable: a damaged message was set aside in the table damaged", "queue", m.queue, "id", m.id)
 		}
 	}

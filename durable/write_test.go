@@ -3,8 +3,10 @@ package durable
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -23,7 +25,7 @@ func TestOneSyncForAll(t *testing.T) {
 		queues := []memsqs.AnyQueue{openIn(t, s, memsqs.Config{Name: "orders"}), openIn(t, s, memsqs.Config{Name: "jobs.fifo"})}
 		require.NoError(t, s.flush())
 
-		earlier := &batch{done: make(chan struct{})} // is being written
+		earlier := &batch{transaction: newTransaction(), done: make(chan struct{})} // is being written
 		s.running = earlier
 		next := s.next
 		var sent atomic.Int64
@@ -134,7 +136,7 @@ func TestFailedWrite(t *testing.T) {
 	for jobs.Stats().Waiting == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	_, err := s.db.conn.ExecContext(t.Context(), "PRAGMA query_only = 1")
+	err := s.db.exec("PRAGMA query_only = 1")
 	require.NoError(t, err)
 	for range 2 {
 		_, err = orders.Send(t.Context(), memsqs.SendInput{Body: "b"})
@@ -146,6 +148,8 @@ func TestFailedWrite(t *testing.T) {
 	require.ErrorIs(t, err, ErrFailed)
 	require.ErrorIs(t, s.Err(), ErrFailed)
 	require.ErrorIs(t, s.Close(), ErrFailed)
+	require.ErrorIs(t, s.Close(), ErrFailed, "a second Close")
+	require.ErrorIs(t, s.Sync(t.Context()), ErrFailed)
 
 	orders = openIn(t, openStore(t, path, Options{}), memsqs.Config{Name: "orders"})
 	require.Equal(t, []string{"a"}, bodies(receive(t, orders)))
@@ -206,4 +210,28 @@ func TestStoreOutsideBubble(t *testing.T) {
 	s := openStore(t, newPath(t), Options{})
 	synctest.Test(t, func(t *testing.T) { send(t, openIn(t, s, memsqs.Config{Name: "orders"}), "a") })
 	require.NoError(t, s.Close())
+}
+
+// With WriteThrough, a call writes. Flush and the end of the interval sync, if there is a reason.
+func TestWriteThrough(t *testing.T) {
+	if path := childPath(); path != "" {
+		synctest.Test(t, func(t *testing.T) {
+			_, q := openOrders(t, path, Options{SyncInterval: time.Second, WriteThrough: true})
+			flush := func() { q.Config().Journals[0].(journal).Flush(t.Context()) }
+			send, wait := func() { send(t, q, "a", "b") }, func() { time.Sleep(time.Minute) }
+			for _, step := range []func(){send, flush, flush, send, wait, wait, send} {
+				fmt.Println("step")
+				step()
+			}
+			os.Exit(3)
+		})
+	}
+	need(t, "strace")
+	path := newPath(t)
+	var syncs []int
+	for _, step := range strings.Split(runChild(t, path, "strace", "-fqq", "--seccomp-bpf", "-e", "trace=fsync,fdatasync"), "step")[1:] {
+		syncs = append(syncs, strings.Count(step, "sync("))
+	}
+	require.Equal(t, []int{0, 1, 0, 0, 1, 0, 0}, syncs)
+	require.Equal(t, 6, openStore(t, path, Options{}).Queues()[0].Messages)
 }

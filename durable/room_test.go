@@ -1,0 +1,205 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+)
+
+// onVolume runs the test in a process with a small volume of its own. f gets a path on that volume.
+func onVolume(t *testing.T, f func(path string)) {
+	if dir := childPath(); dir != "" {
+		f(filepath.Join(dir, "queues.db"))
+		return
+	}
+	dir := t.TempDir()
+	if out, err := exec.Command("unshare", "-rm", "mount", "-t", "tmpfs", "tmpfs", dir).CombinedOutput(); err != nil {
+		require.Empty(t, os.Getenv("MEMSQS_CI"), "cannot mount a volume: %v %s", err, out)
+		t.Skipf("cannot mount a volume: %v %s", err, out)
+	}
+	mount := fmt.Sprintf(`mount -t tmpfs -o size=%dm tmpfs "$DURABLE_CHILD"; exec "$@"`, trials(2, 4))
+	if out := runChild(t, dir, "unshare", "-rm", "sh", "-ec", mount, "sh"); !strings.HasPrefix(out, "PASS") {
+		t.Fatal(out)
+	}
+}
+
+var lastSend atomic.Int64
+
+// fillUp sends from several goroutines until each is refused, and returns the number of messages.
+func fillUp(t *testing.T, q memsqs.AnyQueue, size int) int {
+	before := q.Stats().Sent
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			for refused := 0; refused < 3; {
+				batch := make([]memsqs.SendInput, min(10, 1+2000/size))
+				for i := range batch {
+					if batch[i].Body = strings.Repeat("x", size); q.FIFO() {
+						id := fmt.Sprintf("%0128d", lastSend.Add(1))
+						batch[i].GroupID, batch[i].DeduplicationID = id, id
+					}
+				}
+				if _, err := q.SendBatch(t.Context(), batch); err != nil {
+					assert.ErrorIs(t, err, memsqs.ErrQueueFull)
+					refused++
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return int(q.Stats().Sent - before)
+}
+
+// drain receives and deletes all visible messages, and returns their number.
+func drain(t *testing.T, q memsqs.AnyQueue) (n int) {
+	for msgs := receive(t, q); len(msgs) > 0; msgs = receive(t, q) {
+		var handles []string
+		for _, m := range msgs {
+			handles = append(handles, m.ReceiptHandle)
+		}
+		require.NoError(t, q.DeleteBatch(t.Context(), handles))
+		n += len(msgs)
+	}
+	return n
+}
+
+// Each way to free room works on a full volume, also after a restart. Then sends go on.
+func TestFullVolume(t *testing.T) {
+	for i, how := range []string{"drain", "purge", "remove", "expire", "redrive", "fail"} {
+		t.Run(how, func(t *testing.T) {
+			onVolume(t, func(path string) {
+				for j, size := range []int{2100, 10, 50_000}[:trials(1, 3)] {
+					opts := []Options{{}, {SyncInterval: time.Hour, BodyCache: 1}, {SyncInterval: time.Hour, WriteThrough: true}}[(i+j)%3]
+					freeRoom(t, path, how, size, opts)
+					require.NoError(t, os.Remove(path))
+				}
+			})
+		})
+	}
+}
+
+func freeRoom(t *testing.T, path, how string, size int, opts Options) {
+	ctx, clock := t.Context(), memsqs.NewManualClock(time.Now())
+	cfg := memsqs.Config{Name: "orders", Clock: clock, Retention: time.Hour}
+	s := openStore(t, path, opts)
+	q := openIn(t, s, cfg)
+	sent := fillUp(t, q, size)
+	require.Greater(t, sent*(size+300), 400_000)
+	for len(receive(t, q)) > 0 { // so the start writes each row
+	}
+	require.NoError(t, s.Close())
+	s = openStore(t, path, opts)
+	q, dead := openIn(t, s, cfg), openIn(t, s, memsqs.Config{Name: "dead", Clock: clock})
+	switch how {
+	case "purge":
+		require.NoError(t, q.Purge(ctx))
+	case "remove":
+		require.NoError(t, s.Remove("orders"))
+	case "expire":
+		clock.Advance(2 * time.Hour)
+	case "redrive":
+		require.NoError(t, errorOf(q.Redrive(ctx, dead, 0)))
+		require.Equal(t, sent, drain(t, dead))
+	case "fail":
+		text := strings.Repeat("e", 1000)
+		reason := map[string]memsqs.Attribute{"reason": {DataType: "String", StringValue: text}}
+		for msgs := receive(t, q); len(msgs) > 0; msgs = receive(t, q) {
+			if err := q.MoveToDeadLetterQueue(ctx, msgs[0].ReceiptHandle, dead, reason); !errors.Is(err, memsqs.ErrQueueFull) {
+				require.NoError(t, err)
+			}
+			for _, m := range msgs[1:] {
+				require.NoError(t, giveBack(q, m.ReceiptHandle, time.Minute, text))
+			}
+		}
+		require.NotZero(t, dead.Stats().Messages)
+		clock.Advance(time.Minute)
+		fallthrough
+	default:
+		require.Equal(t, sent, drain(t, q)+drain(t, dead))
+	}
+	require.Eventually(t, func() bool {
+		return errorOf(dead.Send(ctx, memsqs.SendInput{Body: strings.Repeat("x", 200_000)})) == nil
+	}, time.Minute, 5*time.Millisecond, size)
+	require.NoError(t, s.Close())
+	s = openStore(t, path, opts)
+	require.Zero(t, openIn(t, s, cfg).Stats().Messages)
+	require.NoError(t, s.Close())
+}
+
+func TestVolumeFullOfDeduplicationIDs(t *testing.T) {
+	onVolume(t, func(path string) {
+		clock := memsqs.NewManualClock(time.Now())
+		q := openIn(t, openStore(t, path, Options{}), memsqs.Config{Name: "jobs.fifo", Clock: clock})
+		in := memsqs.SendInput{Body: strings.Repeat("x", 100_000), GroupID: "g", DeduplicationID: "first"}
+		require.NoError(t, errorOf(q.Send(t.Context(), in)))
+		for fillUp(t, q, 1) > 0 {
+			drain(t, q)
+		}
+		require.NoError(t, errorOf(q.Send(t.Context(), in)), "a duplicate needs no room")
+		clock.Advance(8 * time.Minute)
+		require.Greater(t, fillUp(t, q, 1), 1000)
+	})
+}
+
+func TestVolumeIsShared(t *testing.T) {
+	onVolume(t, func(path string) {
+		require.NoError(t, os.WriteFile(path+".log", make([]byte, 300_000), 0o600))
+		_, first := openOrders(t, path, Options{})
+		_, second := openOrders(t, path+"2", Options{})
+		send(t, second, "a")
+		sent := fillUp(t, first, 5000) + fillUp(t, second, 5000)
+		require.NoError(t, os.Remove(path+".log"))
+		fill(t, second, 10, 5000)
+		require.NoError(t, os.WriteFile(path+".log", make([]byte, 700_000), 0o600))
+		require.Equal(t, sent+11, drain(t, first)+drain(t, second))
+	})
+}
+
+func TestBackupWithoutRoom(t *testing.T) {
+	onVolume(t, func(path string) {
+		s, q := openOrders(t, path, Options{})
+		require.NoError(t, s.Backup(t.Context(), path+".small"))
+		sent := fillUp(t, q, 50_000)
+		require.ErrorContains(t, s.Backup(t.Context(), path+".backup"), "use another volume")
+		require.NoError(t, s.Backup(t.Context(), newPath(t)))
+		large, other := openOrders(t, newPath(t), Options{noSync: true})
+		fill(t, other, 2, 1<<20)
+		require.ErrorContains(t, large.Backup(t.Context(), path+".backup"), "full")
+		left, _ := filepath.Glob(path + ".backup*")
+		require.Empty(t, left)
+		require.Equal(t, sent, drain(t, q))
+		fill(t, q, sent/2, 50_000)
+	})
+}
+
+// A long read keeps the WAL from starting again. Calls wait for it before the WAL fills the volume.
+func TestReaderOnFullVolume(t *testing.T) {
+	onVolume(t, func(path string) {
+		_, q := openOrders(t, path, Options{})
+		sent := fillUp(t, q, 50_000)
+		reader, err := connect(path, "ro")
+		require.NoError(t, err)
+		require.NoError(t, reader.exec("BEGIN; SELECT * FROM queues"))
+		for handle := receive(t, q)[0].ReceiptHandle; err == nil; {
+			ctx, cancel := context.WithTimeout(t.Context(), hungAfter)
+			err = q.ChangeVisibility(ctx, handle, time.Hour)
+			cancel()
+		}
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NoError(t, reader.close())
+		require.Equal(t, sent-10, drain(t, q))
+	})
+}
