@@ -111,7 +111,7 @@ type temporary struct{ error }
 func (e temporary) Unwrap() error { return e.error }
 func (temporary) Retryable() bool { return true }
 
-// If the queue or the dead-letter queue fails, so does the publish, and a retry delivers. Only a
+// A publish fails if the queue or the dead-letter queue fails, and a retry delivers. Only a
 // message that can never arrive is dropped, with a warning.
 func TestNoMessageIsLostSilently(t *testing.T) {
 	for failure, final := range map[error]bool{
