@@ -11,6 +11,7 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { SNS } from "@aws-sdk/client-sns";
 import { SQS } from "@aws-sdk/client-sqs";
+import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const endpoint = process.env.MEMSQS_CONSOLE_ENDPOINT;
@@ -18,6 +19,7 @@ const sqs = new SQS({ endpoint });
 let browser;
 let page;
 const problems = []; // that the console of the browser shows
+const findings = []; // of axe-core
 
 before(async () => {
   const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
@@ -50,14 +52,34 @@ const search = async (text, label = "Search") => {
 const refresh = () => page.evaluate("update()"); // as the page does every two seconds
 const advance = (duration) => fetch(`${endpoint}/_memsqs/`, { method: "POST", body: new URLSearchParams({ action: "advance", duration }) });
 
-// fits checks that the page needs no horizontal scrolling on any screen.
-async function fits(name) {
+// publishTo sends a message to a queue through a new topic.
+async function publishTo(QueueUrl, Name) {
+  const sns = new SNS({ endpoint });
+  const { TopicArn } = await sns.createTopic({ Name });
+  const { Attributes } = await sqs.getQueueAttributes({ QueueUrl, AttributeNames: ["QueueArn"] });
+  await sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint: Attributes.QueueArn });
+  await sns.publish({ TopicArn, Message: "welcome" });
+}
+
+// check checks that a view needs no horizontal scrolling on any screen. It also collects the serious
+// and critical findings of axe-core, light and dark.
+async function check(name) {
+  await page.waitForLoadState();
+  await page.evaluate(axe.source);
+  await page.evaluate("window.resume = update; update = () => {}; null"); // axe-core needs a page that keeps still
   for (const [look, width] of [["narrow", 360], ["dark", 1060], ["wide", 1280]]) {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme: look === "dark" ? "dark" : "light" });
     if (process.env.MEMSQS_SCREENSHOTS) await page.screenshot({ path: join(process.env.MEMSQS_SCREENSHOTS, `${name}-${look}.png`), caret: "initial" });
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name}, ${look}`);
+    if (look === "narrow") continue; // axe-core is slow
+    const { violations, passes } = await page.evaluate("axe.run({ preload: false, resultTypes: ['violations'] })");
+    assert.ok(passes.some(({ id }) => id === "color-contrast"), "axe-core has seen no text");
+    for (const { id, impact, nodes } of violations) {
+      if (impact === "serious" || impact === "critical") findings.push(`${name}, ${look}: ${id} at ${nodes[0].html}`);
+    }
   }
+  await page.evaluate("update = resume; null");
 }
 
 const scratch = mkdtempSync(join(tmpdir(), "memsqs-page-"));
@@ -79,6 +101,12 @@ async function startService(t, ...flags) {
   assert.fail("the service has not started");
 }
 
+test("the first page has no queues yet", async () => {
+  await page.goto(endpoint);
+  await sees("There are no queues yet");
+  await check("empty");
+});
+
 test("people find a stuck message and the reason", async () => {
   const QueueUrl = await create("stuck", { VisibilityTimeout: "60" });
   await sqs.sendMessage({ QueueUrl, MessageBody: '{"order":17}' });
@@ -87,12 +115,15 @@ test("people find a stuck message and the reason", async () => {
   await page.getByRole("rowheader", { name: "stuck" }).getByRole("link").click();
   await click("Why does my receive return nothing?");
   await sees("A receive returns nothing, because all messages are delayed or in flight.");
+  await check("explanation");
   await page.getByRole("link", { name: "order" }).click();
   await sees("If it does not delete it within 1 min, the message becomes visible again.");
   assert.equal(await page.locator("pre").textContent(), '{\n  "order": 17\n}');
+  await check("in-flight");
 
   await menu(/^\d{4}-/);
   await page.getByLabel("Advance by").fill("1 min");
+  await check("clock");
   await click("Advance the clock");
   await sees("Visible again: not deleted in time");
   assert.equal((await stats("stuck")).Visible, 1);
@@ -105,10 +136,12 @@ test("people find the message that blocks a group, and send it again", async () 
   await page.goto(endpoint);
   await sees("(group ben) has been received 5 times and never deleted. It blocks 1 message of its group.");
   await open("blocked.fifo");
+  await check("blocked-group");
   await page.getByRole("link", { name: "Waits for its group" }).click();
   await sees("A receiver has the message.");
   await page.getByRole("link", { name: "Edit and send again…" }).click();
   await page.getByLabel("Body").fill("gift card");
+  await check("edit");
   await click("Send the message");
   await sees("The message has been sent.");
   await page.getByPlaceholder("Search messages").fill("ben");
@@ -122,6 +155,7 @@ test("the next call fails", async () => {
   await open("failing");
   await menu("Simulate a failure…");
   await page.getByLabel("Operation").selectOption("SendMessage");
+  await check("simulate");
   await click("Fail the next call");
   await sees("The next SendMessage will fail.");
   const client = new SQS({ endpoint, maxAttempts: 1 });
@@ -162,12 +196,14 @@ test("people send, redrive and purge", async () => {
 
   await open("page-dead.fifo");
   await menu("Redrive…");
+  await check("redrive");
   await click("Move the messages");
   await sees("1 message moved.");
   assert.equal((await stats("page.fifo")).Messages, 1);
 
   await open("page.fifo");
   await menu("Purge…");
+  await check("purge");
   await click("Delete all messages");
   await sees("All messages have been deleted.");
   assert.equal((await stats("page.fifo")).Messages, 0);
@@ -184,11 +220,13 @@ test("people make a message visible, and delete it", async () => {
   await sees("The message is visible.");
   assert.equal((await stats("by-hand")).Visible, 1);
   await menu("Delete…");
+  await check("delete");
   await sqs.receiveMessage({ QueueUrl });
   await sees("A receiver has the message.");
   assert.equal(await page.locator("#receives").textContent(), "2");
   await click("Delete the message"); // the menu is still open
   await sees("The message has been deleted.");
+  await check("gone");
   assert.equal((await stats("by-hand")).Messages, 0);
 });
 
@@ -249,7 +287,7 @@ test("a failed job shows its error and its next attempt, even after a crash", as
   await page.getByRole("link", { name: '"order":17' }).click();
   await click("Retry now");
   await sees("Attempt 2 of 5 failed. The next one is in 54 min");
-  await fits("job");
+  await check("job");
   await service.call("/send/invoice", { order: 18 }); // when it returns, the file has the failure too
 
   await service.kill();
@@ -258,7 +296,7 @@ test("a failed job shows its error and its next attempt, even after a crash", as
   await sees("attempt 2 of 5 failed with “smtp: 451 try again later”. The next one is in 54 min");
   await page.goto(`${service.url}/?queue=mail&show=retrying`);
   await sees("Attempt 2 of 5 failed: smtp: 451 try again later");
-  await fits("retrying");
+  await check("retrying");
 });
 
 test("people tell dead letters apart, and retry or delete some", async (t) => {
@@ -269,6 +307,7 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   }
   await page.goto(service.url);
   await sees("9 dead letters.");
+  await check("overview");
   await service.call("/send/invoice", { order: 9, error: "later" });
   await service.kill();
   service = await startService(t, "-consume=false");
@@ -276,11 +315,11 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   await page.goto(list);
   assert.deepEqual(await page.locator(".reasons li").allTextContents(), ["6 no such mailbox", "3 template <b> is missing"]);
   assert.match(await rows().first().innerText(), new RegExp(`no such mailbox\\s+${ids[0]}\\s+invoice\\s+mail\\s`));
-  await fits("dead-letters");
+  await check("dead-letters");
 
   await rows().first().getByRole("link").click();
   await sees("The message is a dead letter.");
-  await fits("dead-letter");
+  await check("dead-letter");
   await click("Retry now");
   await sees("1 message retried.");
   await follow("Moved to mail");
@@ -297,12 +336,13 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   await follow("template <b> is missing");
   await page.getByLabel("Select this page").check();
   await menu("Delete selected…");
+  await check("selected");
   await click("Delete the selected messages");
   await sees("2 messages deleted.");
 
   await search("welcome");
   await menu("All 2 in this list…");
-  await fits("all-that-match");
+  await check("all-that-match");
   await click("Retry them all");
   await sees("2 messages retried.");
   await search('"order": 2');
@@ -314,6 +354,15 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
     await page.goto(`${service.url}/?queue=${queue}`);
     assert.deepEqual((await page.locator("td.body a").allTextContents()).map((body) => JSON.parse(body).order), orders);
   }
+});
+
+test("the first page shows the rows of outboxes", async (t) => {
+  const service = await startService(t, "-outboxes");
+  await page.goto(service.url);
+  await sees("Outbox billing Its rows cannot be read");
+  await sees("The queue sms has refused 1 row.");
+  assert.match(await page.locator(".outboxes tbody").innerText(), /^mail\s+shop\s+1\s+0\s+–\s+0\s+sms\s+shop\s+0\s+0\s+–\s+1$/);
+  await check("outboxes");
 });
 
 test("a view of a backlog takes little memory, and a refresh repeats no search", async (t) => {
@@ -344,6 +393,9 @@ test("a copy keeps its line breaks and loses the old reason", async () => {
   await follow("Edit and send again…");
   await page.getByLabel("Body").press("Control+End");
   await page.keyboard.type("!");
+  assert.equal(await page.locator("#send select:invalid").count(), 1); // the source is unknown
+  await check("choose-queue");
+  await page.getByLabel("Send to").selectOption("copies");
   await click("Send the message");
   await sees("The message has been sent.");
   const { Messages: [copy] } = await sqs.receiveMessage({ QueueUrl, MessageAttributeNames: ["All"] });
@@ -364,7 +416,7 @@ test("a search finds pasted ids, and JSON from the page", async () => {
   await click("Search");
   await sees("1 found.");
   assert.match(await rows().innerText(), /"Main Street",1.*pasted/s);
-  await fits("search");
+  await check("search");
 });
 
 test("expired messages need attention", async () => {
@@ -372,22 +424,35 @@ test("expired messages need attention", async () => {
   await sqs.sendMessage({ QueueUrl, MessageBody: "too late" });
   await page.goto(`${endpoint}/_memsqs/?name=expiring`);
   await sees("Nothing is stuck");
+  await check("calm");
+  await page.evaluate("window.online = fetch; fetch = () => Promise.reject(); null");
+  await sees("The program does not answer");
+  await page.evaluate("fetch = online; null");
   await advance("2m");
   await refresh();
   await sees("1 message expired unhandled. The retention is 1 min.");
   assert.equal(await page.getByText("Nothing is stuck").count(), 0);
   await follow("Show the events");
   await sees("too late");
-  await fits("expired");
+  await check("expired");
+});
+
+test("the other views are accessible", async () => {
+  const views = { warnings: "show=warnings", error: "queue=none", "no-queue": "name=none", "no-message": "find=nothing", "found-events": "find=gift&show=events", topic: "queue=fed&show=delayed" };
+  const QueueUrl = await create("fed", { DelaySeconds: "60" });
+  await publishTo(QueueUrl, "news");
+  const long = { DataType: "String", StringValue: "a line of a stack\n".repeat(50) };
+  const { MessageId } = await sqs.sendMessage({ QueueUrl: await create("long"), MessageBody: long.StringValue, MessageAttributes: { "dead-letter-reason": long } });
+  views["long-texts"] = `queue=long&message=${MessageId}`;
+  for (const [name, query] of Object.entries(views)) {
+    await page.goto(`${endpoint}/_memsqs/?${query}`);
+    await check(name);
+  }
 });
 
 test("people find their way among 200 queues", async () => {
   await Promise.all(Array.from({ length: 200 }, async (_, i) => sqs.sendMessage({ QueueUrl: await create(`tenant-${i}`), MessageBody: `ticket ${i}.` })));
-  const sns = new SNS({ endpoint });
-  const { TopicArn } = await sns.createTopic({ Name: "signups" });
-  const { Attributes } = await sqs.getQueueAttributes({ QueueUrl: await create("tenant-77"), AttributeNames: ["QueueArn"] });
-  await sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint: Attributes.QueueArn });
-  await sns.publish({ TopicArn, Message: "welcome" });
+  await publishTo(await create("tenant-77"), "signups");
   await advance("1m");
 
   await page.setViewportSize({ width: 1280, height: 900 });
@@ -397,7 +462,7 @@ test("people find their way among 200 queues", async () => {
   await sees("195 more warnings");
   await follow("Visible");
   assert.equal(await page.getByRole("rowheader").first().textContent(), "tenant-77 Fed by signups");
-  await fits("queues");
+  await check("queues");
   await search("ticket 123.");
   assert.match(await rows().innerText(), /tenant-123/);
   await open("tenant-77");
@@ -406,3 +471,4 @@ test("people find their way among 200 queues", async () => {
 });
 
 test("the console shows no errors", () => assert.deepEqual(problems, []));
+test("axe-core has no serious finding", () => assert.equal(findings.join("\n"), ""));

@@ -28,7 +28,7 @@ const inUse = "details[open], input:checked, option:checked:not(:first-child), s
 
 // update replaces the parts of the page that change by themselves.
 async function update() {
-  const response = await fetch(location.href, { headers: { "Memsqs-Refresh": "1" } });
+  const response = await fetch(location.href, { headers: { "Memsqs-Refresh": "1" }, signal: AbortSignal.timeout(60_000) });
   if (!response.ok) throw new Error(response.statusText);
   const latest = new DOMParser().parseFromString(await response.text(), "text/html");
   if (!getSelection().isCollapsed) return; // the reader is about to copy something
@@ -51,6 +51,8 @@ async function run() {
       pause.textContent = "Live";
     } catch {
       pause.textContent = "No answer";
+      const calm = document.querySelector(".calm");
+      if (calm) Object.assign(calm, { className: "", textContent: "The program does not answer" });
     }
   }
   setTimeout(run, Math.max(2000, 10 * (performance.now() - start))); // a slow answer means much work for the program

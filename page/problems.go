@@ -17,7 +17,7 @@ const (
 	// How long messages can stand still without a warning.
 	maxIdle    = time.Minute     // if no receiver is at work
 	maxBusy    = 5 * time.Minute // if receivers have messages
-	maxBlocked = time.Hour       // whatever the visibility timeout is
+	maxBlocked = time.Hour       // if receives wait, or the visibility timeout is longer
 )
 
 // A problem is something that an operator should look at.
@@ -195,7 +195,7 @@ func (q *queue) unattended(waited time.Duration, received time.Time) string {
 	case min(waited, idle) < limit:
 		return ""
 	case received.IsZero():
-		return fmt.Sprintf("no receiver is at work. One has waited for %s.", duration(waited))
+		return fmt.Sprintf("none is being received. One has waited for %s.", duration(waited))
 	default:
 		return fmt.Sprintf("nothing has received one for %s.", duration(idle))
 	}

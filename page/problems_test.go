@@ -242,12 +242,12 @@ func TestStuckOrNot(t *testing.T) {
 			require.NoError(t, q.ChangeVisibility(t.Context(), q.Peek(1)[0].ReceiptHandle, 12*time.Hour))
 			consume(t, q)
 			time.Sleep(2*time.Hour + time.Second)
-		}, "1 visible message, but no receiver is at work.", ""},
+		}, "1 visible message, but none is being received.", ""},
 		{"stopped receiver", config{}, func(t T, q Q) {
 			put(t, q, 2, "", "1")
 			handle(t, q)
 			time.Sleep(time.Hour)
-		}, "nothing has received one for 1 h.", "no receiver is at work. One has waited for 1 h."},
+		}, "nothing has received one for 1 h.", "none is being received. One has waited for 1 h."},
 		{"stopped receiver with a message", patient, func(t T, q Q) {
 			put(t, q, 2, "a", "1")
 			receive(t, q)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -16,8 +17,11 @@ import (
 	"strings"
 	"time"
 
+	_ "modernc.org/sqlite"
+
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/page"
 	"github.com/memsqs/memsqs/pubsub"
 )
@@ -43,6 +47,7 @@ func main() {
 	file := flag.String("file", "", "the `path` of the store")
 	consume := flag.Bool("consume", true, "handle the jobs")
 	backlog := flag.Int("backlog", 0, "add a queue with `n` small messages, and one with large bodies in the file")
+	withOutboxes := flag.Bool("outboxes", false, "add an outbox with rows, and one whose database is locked")
 	flag.Parse()
 
 	ctx := context.Background()
@@ -72,7 +77,11 @@ func main() {
 		go func() { log.Fatal(c.Run(ctx)) }()
 	}
 
-	http.Handle("/", page.Handler{Queues: queues})
+	handler := page.Handler{Queues: queues}
+	if *withOutboxes {
+		handler.Outboxes = outboxes(ctx, *file, mail)
+	}
+	http.Handle("/", handler)
 	http.HandleFunc("/send/{kind}", func(w http.ResponseWriter, r *http.Request) {
 		var j job
 		if err := json.NewDecoder(r.Body).Decode(&j); err != nil {
@@ -89,6 +98,28 @@ func main() {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	fmt.Printf("http://%s\n", listener.Addr())
 	log.Fatal(http.Serve(listener, nil))
+}
+
+// outboxes returns an outbox with a reminder and a row that will be refused, and one that hangs.
+func outboxes(ctx context.Context, file string, mail pubsub.Sender) map[string]page.Outbox {
+	sms := must(memsqs.NewQueue(memsqs.Config{Name: "sms"})) // is not on the page
+	open := func(name string) (*outbox.Box, *sql.DB) {
+		db := must(sql.Open("sqlite", file+name+"?_pragma=busy_timeout(60000)&_txlock=exclusive"))
+		queues := map[string]pubsub.Sender{"mail": mail, "sms": sms}
+		return must(outbox.New(ctx, db, outbox.Options{Queues: queues, Logger: slog.New(slog.DiscardHandler)})), db
+	}
+	shop, db := open("shop")
+	if err := errors.Join(
+		shop.SendAt(ctx, db, "mail", memsqs.SendInput{Body: "reminder"}, time.Now().Add(time.Hour), "17"),
+		shop.Send(ctx, db, "sms", memsqs.SendInput{Body: strings.Repeat("x", 2000)}),
+		sms.Configure(func(cfg *memsqs.Config) { cfg.MaxMessageSize = 1024 }),
+	); err != nil {
+		log.Fatal(err)
+	}
+	go func() { log.Fatal(shop.Run(ctx)) }()
+	billing, db := open("billing")
+	must(db.Begin())
+	return map[string]page.Outbox{"shop": shop, "billing": billing}
 }
 
 func must[T any](v T, err error) T {
