@@ -3,7 +3,6 @@ package memsqstest
 import (
 	"fmt"
 	"os"
-	"reflect"
 	"regexp"
 	"runtime"
 	"slices"
@@ -18,71 +17,65 @@ import (
 
 const withoutBubble = "test it without a bubble: use memsqstest.Serve, or ConsumerOptions.Loopback"
 
-// waitingTests has a set of logs for each running test that has called waitAtEnd, by the test's
-// context. Package testing has no place for such a value.
-var waitingTests sync.Map
+// Test runs f in a bubble, as [synctest.Test] does. After all cleanups, it lets up to an hour pass
+// while other goroutines remain, so that a consumer can finish a pause or a long poll. Without
+// that, a goroutine that still sleeps makes Go panic.
+func Test(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		endingOf(t, testing.TB.Cleanup) // the first cleanup runs last
+		f(t)
+	})
+}
 
-// waitAtEnd lets the other goroutines of a bubble finish at the end of a test. After the test, the
-// bubble's clock stops, and a goroutine that still sleeps makes Go panic.
-//
-// Only the first call for a test adds a cleanup.
-func waitAtEnd(t testing.TB, logs ...*log) {
+// An ending is the wait for the other goroutines at the end of a test.
+type ending struct {
+	logs     sync.Map // the set of the test's logs
+	abandons bool     // the caller of Test recovers if goroutines remain, so they get only a minute
+}
+
+// endings has the endings of running tests, by their contexts. Package testing has no place for
+// such a value.
+var endings sync.Map
+
+// endingOf returns the ending of a test. The first call schedules it with cleanUp.
+func endingOf(t testing.TB, cleanUp func(testing.TB, func())) *ending {
+	value, scheduled := endings.LoadOrStore(t.Context(), new(ending))
+	e := value.(*ending)
+	if !scheduled {
+		cleanUp(t, func() { e.wait(t) })
+	}
+	return e
+}
+
+func (e *ending) wait(t testing.TB) {
+	defer endings.Delete(t.Context())
 	if !fault.InBubble() {
-		return
-	}
-	value, waits := waitingTests.LoadOrStore(t.Context(), new(sync.Map))
-	all := value.(*sync.Map)
-	for _, l := range logs {
-		all.Store(l, true)
-	}
-	if waits {
-		return
+		return // t is the test around the bubble
 	}
 	calls := func() (n int) {
-		for l := range all.Range {
+		for l := range e.logs.Range {
 			n += l.(*log).callSummary().count
 		}
 		return n
 	}
-	cleanUpLast(t, func() {
-		defer waitingTests.Delete(t.Context())
-		if !fault.InBubble() {
-			return // t is the test around the bubble
-		}
-		if left := waitForOthers(t.Name(), calls); len(left) > 0 {
-			// This is no failure yet: a cleanup that runs later may stop them.
-			t.Logf("memsqstest: the test has ended, but %d of its goroutines do not stop. Go panics or hangs if they remain.\n"+
-				"Stop the consumer when t.Context() is done. If it never stops, %s.\n%s", len(left), withoutBubble, left[0].stack)
-		}
-	})
-}
-
-// cleanUpLast is t.Cleanup, but f runs after all other cleanups. Those may stop a consumer or check
-// a mock, so no time must pass before them.
-//
-// Package testing has no call for this, so cleanUpLast reorders its private list. If t has no such
-// list, f runs in the usual order.
-func cleanUpLast(t testing.TB, f func()) {
-	t.Cleanup(f)
-	mu, cleanups := fieldOf[sync.RWMutex](t, "mu"), fieldOf[[]func()](t, "cleanups")
-	if mu == nil || cleanups == nil {
-		return
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if n := len(*cleanups) - 1; n > 0 {
-		*cleanups = slices.Concat((*cleanups)[n:], (*cleanups)[:n])
+	if e.abandons {
+		time.Sleep(time.Minute)
+	} else if left := waitForOthers(t.Name(), calls); len(left) > 0 {
+		// This is no failure yet: a cleanup that runs later may stop them.
+		t.Logf("memsqstest: the test has ended, but %d of its goroutines do not stop. Go panics or hangs if they remain.\n"+
+			"Stop the consumer when t.Context() is done. If it never stops, %s.\n%s", len(left), withoutBubble, left[0].stack)
 	}
 }
 
-// fieldOf returns a field of a *testing.T, or nil unless it has one with that name and type.
-func fieldOf[F any](tb testing.TB, name string) *F {
-	if t, ok := tb.(*testing.T); ok {
-		if f := reflect.ValueOf(t).Elem().FieldByName(name); f.IsValid() && f.Type() == reflect.TypeFor[F]() {
-			return (*F)(f.Addr().UnsafePointer())
+// waitAtEnd tells the ending of a test in a bubble about its logs.
+func waitAtEnd(t testing.TB, logs ...*log) {
+	if fault.InBubble() {
+		e := endingOf(t, cleanUpLast)
+		for _, l := range logs {
+			e.logs.Store(l, true)
 		}
 	}
-	return nil
 }
 
 // waitForOthers lets about an hour pass, or less if the other goroutines of the bubble end. It
@@ -126,13 +119,31 @@ func (g goroutine) runs() bool {
 	return g.stopsClock() && !slices.ContainsFunc([]string{"IO wait", "chan ", "select"}, waits)
 }
 
+// waitForMutex reports whether the goroutines stop their clock, and only by waiting for a mutex.
+func waitForMutex(all []goroutine) bool {
+	other := func(g goroutine) bool { return g.stopsClock() && !strings.Contains(g.state, "Mutex") }
+	return slices.ContainsFunc(all, goroutine.stopsClock) && !slices.ContainsFunc(all, other)
+}
+
 var (
 	goroutineHeader  = regexp.MustCompile(`^goroutine (\d+)[^\[]*\[([^,\]]*)(?:.*synctest bubble (\d+))?`)
 	goroutineCreator = regexp.MustCompile(`\ncreated by (\S+) in goroutine (\d+)`)
 )
 
 // otherGoroutines returns the goroutines that the test has started in the caller's bubble.
-func otherGoroutines() []goroutine {
+func otherGoroutines() []goroutine { return goroutinesOf(ownBubble()) }
+
+// ownBubble returns the number of the caller's bubble.
+func ownBubble() string {
+	dump := make([]byte, 1<<10)
+	if h := goroutineHeader.FindSubmatch(dump[:runtime.Stack(dump, false)]); h != nil {
+		return string(h[3])
+	}
+	return ""
+}
+
+// goroutinesOf returns the goroutines that the test has started in a bubble, except the caller.
+func goroutinesOf(bubble string) []goroutine {
 	dump := make([]byte, 16<<10)
 	for {
 		if n := runtime.Stack(dump, true); n < len(dump) {
@@ -146,7 +157,7 @@ func otherGoroutines() []goroutine {
 	for stack := range strings.SplitSeq(string(dump), "\n\n") {
 		if h := goroutineHeader.FindStringSubmatch(stack); h != nil && !strings.Contains(stack, "\ntesting/synctest.Test") {
 			all = append(all, goroutine{id: h[1], state: h[2], bubble: h[3], stack: stack})
-			inBubble[h[1]] = h[3] != "" && h[3] == all[0].bubble
+			inBubble[h[1]] = h[3] != "" && h[3] == bubble
 		}
 	}
 	return slices.DeleteFunc(all[min(1, len(all)):], func(g goroutine) bool {

@@ -131,3 +131,22 @@ func TestLaterCleanups(t *testing.T) {
 	}))
 	require.Error(t, outside.Err())
 }
+
+func TestTestWaitsAfterAllCleanups(t *testing.T) {
+	type wrapped struct{ testing.TB } // hides the list of cleanups
+	ended := false
+	memsqstest.Test(t, func(t *testing.T) {
+		start, stop := time.Now(), make(chan struct{})
+		t.Cleanup(func() {
+			close(stop)
+			require.Zero(t, time.Since(start))
+		})
+		memsqstest.NewQueue(wrapped{t}, memsqs.Config{})
+		go func() {
+			<-stop
+			time.Sleep(time.Hour)
+			ended = true
+		}()
+	})
+	require.True(t, ended)
+}

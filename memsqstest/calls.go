@@ -2,6 +2,7 @@ package memsqstest
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/memsqs/memsqs/internal/fault"
@@ -22,6 +23,8 @@ type calls struct {
 	loopAt       time.Duration // the end of that call
 	flood        string        // a warning, if a second had floodCalls fruitless calls
 
+	extensionFailed bool // the latest change of a visibility timeout has failed on demand
+
 	second    time.Time // the start of the second in which fruitless counts
 	fruitless int
 }
@@ -37,7 +40,7 @@ func floodCalls() int {
 
 // Called is called after each call of the program.
 func (l *log) Called(call fault.Call) {
-	at := l.now().Sub(l.start)
+	at := l.elapsed()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.calls
@@ -45,6 +48,9 @@ func (l *log) Called(call fault.Call) {
 	if call.Operation == "ReceiveMessage" {
 		c.received, c.receivedAt = true, at
 		c.asks, c.polledAt = c.polledAt == l.changes, l.changes
+	}
+	if strings.HasPrefix(call.Operation, "ChangeMessageVisibility") {
+		c.extensionFailed = call.OnDemand
 	}
 	if call.Fruitless == fault.NoChange && c.lastError != "" {
 		call.Fruitless = c.lastError // the loop has several calls, and the error explains it
@@ -80,11 +86,11 @@ func (l *log) callSummary() calls {
 // diagnosis says why the program may not get on with the messages.
 func (l *log) diagnosis() []string {
 	c, stats := l.callSummary(), l.queue.Stats()
-	if c.loop != "" && l.now().Sub(l.start)-c.loopAt <= time.Minute {
+	if c.loop != "" && l.elapsed()-c.loopAt <= time.Minute {
 		return []string{c.loop}
 	}
 	var lines []string
-	switch idle := l.now().Sub(l.start) - c.receivedAt; {
+	switch idle := l.elapsed() - c.receivedAt; {
 	case stats.Messages == 0 || stats.Waiting > 0:
 	case !c.received:
 		lines = append(lines, "nobody receives: the queue has never had a receive")

@@ -34,7 +34,13 @@ func HTTPClient(t testing.TB, queues ...memsqs.AnyQueue) *http.Client {
 		t.Fatal(err)
 	}
 	waitAtEnd(t)
-	return &http.Client{Transport: server}
+	client := &http.Client{Transport: server}
+	for _, q := range queues {
+		if q, ok := q.(*Queue); ok && q.trial != nil {
+			q.trial.lend(client)
+		}
+	}
+	return client
 }
 
 // newServer returns a server for queues and topics.

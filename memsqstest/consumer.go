@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,11 +19,19 @@ import (
 
 // ConsumerOptions configure [CheckConsumer]. The zero ConsumerOptions are the defaults.
 type ConsumerOptions struct {
+	// RequireHandle fails the test unless the consumer calls [Env.Handle]. Set it if you can:
+	// without Handle, the check cannot tell a handled message from a lost one.
+	RequireHandle bool
+
 	// These are promises that a correct consumer need not make. Each needs [Env.Handle].
 	Once       bool // Handle succeeds only once for a message, even if SQS delivers it again
 	Order      bool // the messages of a FIFO group are handled in order, even after a failure
-	Heartbeats bool // a message stays hidden while its handler runs
+	Heartbeats bool // a message stays hidden while its handler runs, and while it waits in a batch
 	Concurrent bool // a slow message does not hold back other FIFO groups
+
+	// Bulk says that a batch succeeds or fails as a whole, as with one INSERT. Good messages can
+	// then become dead letters together with a bad one. Call Handle for each message of the batch.
+	Bulk bool
 
 	// Body returns the body of a good message. Put the id, a UUID, into the part that the consumer
 	// passes to Handle. Nil means {"id":"<id>"}.
@@ -45,7 +55,8 @@ type ConsumerOptions struct {
 	// negative number means none.
 	Seeds int
 
-	// Skip has the names of scenarios to leave out, as in "poison message".
+	// Skip has the names of scenarios to leave out, as in "poison message". That also leaves out
+	// their variants, which docs/testing.md lists.
 	Skip []string
 }
 
@@ -55,8 +66,13 @@ type Env struct {
 	DeadLetterQueue *Queue
 	QueueName       string
 	QueueURL        string
-	HTTPClient      *http.Client // reaches both queues; see [HTTPClient]
+	HTTPClient      *http.Client // reaches all queues; see [HTTPClient]
 	Endpoint        string       // the start of QueueURL; only with Loopback does a server listen
+
+	// OutputQueue is for a consumer that sends results on. If it does so, each message must lead to
+	// a result with its id in the body. The queue is FIFO if ConsumerOptions.QueueName is.
+	OutputQueue    *Queue
+	OutputQueueURL string
 
 	trial  *trial
 	cancel context.CancelFunc
@@ -68,37 +84,52 @@ type Env struct {
 }
 
 // CheckConsumer looks for the usual bugs of a consumer. It runs scenarios such as "poison message"
-// and "outage" as subtests, each with new queues in a [testing/synctest] bubble. If they pass, it
+// and "outage" as subtests, each with new queues in a bubble of [Test]. If they pass, it
 // runs seeds with random failures. docs/testing.md lists the scenarios.
 //
-//	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{}, func(ctx context.Context, env *memsqstest.Env) error {
+//	opts := memsqstest.ConsumerOptions{RequireHandle: true}
+//	memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
 //		return worker.New(awssqstest.ClientOf(t, env.Queue), env.QueueURL, env.Handle).Run(ctx)
 //	})
 //
 // The function run must build a new consumer, run it until ctx is done, and return when it has
 // stopped. If run returns an error or panics before that, it is started again, as by a supervisor.
+// If run fails the test and ends, as with t.Fatal, the check ends.
 //
 // Without promises in opts, the test fails only for what is always wrong: a lost message, a healthy
 // dead letter, a stuck queue, a busy loop, an invalid call, or a stop that hangs or leaves handlers
-// running. A kind of fault that the first scenario finds is not reported again.
+// running. Each kind of fault is explained once.
 //
 // If the consumer does not call [Env.Handle], the scenarios with a failing or slow handler are
-// skipped, and a deleted message counts as handled.
+// skipped, a deleted message counts as handled, and the check prints a warning.
 func CheckConsumer(t *testing.T, opts ConsumerOptions, run func(ctx context.Context, env *Env) error) {
 	t.Helper()
-	c := &consumerCheck{ConsumerOptions: opts, run: run}
+	c := &consumerCheck{ConsumerOptions: opts, run: run, explained: make(map[*kind]string)}
 	if err := c.validate(); err != nil {
 		t.Fatal("memsqstest.CheckConsumer: ", err)
 	}
+	endingOf(t, testing.TB.Cleanup) // run can pass t to HTTPClient
+	var discard func()
+	c.crash, discard = crashOutput()
+	defer discard()
+	defer c.closeEndpoint()
+
 	// The first scenario shows whether the consumer calls Handle, so it runs whatever -run selects.
 	first := c.try(t, scenarios[0])
 	c.learn(first)
-	if slices.ContainsFunc(first.findings, func(f finding) bool { return f.kind.endsCheck }) {
-		first.report(t)
+	switch {
+	case t.Skipped():
+		t.SkipNow()
+	case first.hopeless:
+		c.report(t, first)
 		t.FailNow()
-	}
-	if !c.handles && (c.Once || c.Order || c.Heartbeats || c.Concurrent) {
+	case c.handles:
+	case c.RequireHandle:
+		t.Fatal("memsqstest.CheckConsumer: the consumer has deleted a message without calling env.Handle; if it cannot read the body, set ConsumerOptions.Body\n", first.log)
+	case c.Once || c.Order || c.Heartbeats || c.Concurrent:
 		t.Fatal("memsqstest.CheckConsumer: the consumer has not called env.Handle, so its promises cannot be checked")
+	case !c.forwards:
+		c.warn(t, "loss was not checked, because the consumer has not called env.Handle; set RequireHandle to make this a failure")
 	}
 	passed := true
 	subtest := func(s scenario) {
@@ -109,11 +140,14 @@ func CheckConsumer(t *testing.T, opts ConsumerOptions, run func(ctx context.Cont
 				t.Skip(reason)
 			}
 			if s.first {
-				first.report(t)
+				c.report(t, first)
 			} else {
-				c.try(t, s).report(t)
+				c.report(t, c.try(t, s))
 			}
 		}) && passed
+		if c.explained[frozenClock] != "" || c.explained[failedTest] != "" {
+			t.FailNow()
+		}
 	}
 	for _, s := range scenarios {
 		subtest(s)
@@ -126,12 +160,101 @@ func CheckConsumer(t *testing.T, opts ConsumerOptions, run func(ctx context.Cont
 // A consumerCheck is a call of CheckConsumer.
 type consumerCheck struct {
 	ConsumerOptions
-	run func(context.Context, *Env) error
+	run   func(context.Context, *Env) error
+	t     *testing.T // of the whole check
+	crash io.Writer  // see crashOutput
 
 	// From the first scenario:
-	handles     bool          // the consumer calls Env.Handle
+	traits
 	known       []*kind       // of faults
 	handlerTime time.Duration // for ServeOptions
+
+	locks    bool      // a mutex of the consumer stops the clock of a bubble
+	endpoint *Endpoint // in real time; it stays, because the consumer may keep its client
+	previous *trial    // at that endpoint
+
+	explained map[*kind]string // in which scenario
+	warned    []string
+}
+
+// traits are what a scenario shows of a consumer's design.
+type traits struct {
+	handles  bool           // it calls Env.Handle
+	forwards bool           // it sends to Env.OutputQueue
+	lambda   bool           // it uses RunLambda
+	clients  []*http.Client // it has got them in the first scenario, and may keep them
+}
+
+func (c *consumerCheck) realTime() bool { return c.Loopback || c.locks }
+
+// try runs a scenario.
+func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
+	t.Helper()
+	c.t = cmp.Or(c.t, t)
+	r := &trial{ConsumerOptions: c.ConsumerOptions, scenario: s, run: c.run, pace: c.pace(), known: c.known, traits: c.traits, test: c.t, crash: c.crash}
+	r.onCrash(fmt.Sprintf("memsqstest: %s starts the scenario %q", c.t.Name(), s.name))
+	if c.realTime() {
+		c.playInRealTime(t, r)
+	} else if r.playInBubble(t, 20*time.Second); r.locks.Load() {
+		c.locks = true
+		c.warn(t, "the consumer waits for a mutex, which stops the clock of a bubble, so the check goes on in real time")
+		if reason := c.whySkip(s); reason != "" && !s.first {
+			t.Skip(reason)
+		}
+		return c.try(t, s)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	hopeless := slices.ContainsFunc(r.findings, func(f finding) bool { return f.kind.endsCheck })
+	return outcome{s, causes(r.findings), hopeless, r.warnings, r.traits, r.took, r.log}
+}
+
+func (c *consumerCheck) playInRealTime(t *testing.T, r *trial) {
+	if c.endpoint == nil {
+		if c.endpoint = serve(c.t); c.Loopback {
+			redirectSDKs(c.t, c.endpoint)
+		}
+	}
+	c.endpoint.reset(cmp.Or(c.handlerTime, maxHandlerTime))
+	r.previous, c.previous = c.previous, r
+	if r.play(t, c.endpoint); r.outlives() {
+		c.closeEndpoint()
+	}
+}
+
+func (c *consumerCheck) closeEndpoint() {
+	if c.endpoint != nil {
+		c.endpoint.close()
+		c.endpoint, c.previous = nil, nil
+	}
+}
+
+// report fails the test if there are findings.
+func (c *consumerCheck) report(t *testing.T, o outcome) {
+	t.Helper()
+	for _, w := range o.warnings {
+		c.warn(t, w)
+	}
+	before := len(c.explained)
+	for _, f := range o.findings {
+		if where := c.explained[f.kind]; where != "" {
+			t.Errorf("as in %q: %s", where, f.happened)
+		} else {
+			c.explained[f.kind] = o.scenario.name
+			t.Error(o.describe(f))
+		}
+	}
+	if len(c.explained) > before && o.log != "" {
+		t.Log(o.log)
+	}
+}
+
+// warn prints a warning once. Unlike t.Log, it does not need -v.
+func (c *consumerCheck) warn(t *testing.T, warning string) {
+	if !slices.Contains(c.warned, warning) {
+		c.warned = append(c.warned, warning)
+		fmt.Fprintf(os.Stderr, "memsqstest: %s: warning: %s\n", t.Name(), warning)
+	}
 }
 
 // maxHandlerTime is how long a consumer can keep a message with Loopback, outside of Env.Handle.
@@ -162,7 +285,7 @@ func (o *ConsumerOptions) allFIFO() bool { return strings.HasSuffix(o.QueueName,
 
 // learn keeps what the first scenario has shown.
 func (c *consumerCheck) learn(first outcome) {
-	c.handles = first.handles
+	c.traits = first.traits
 	c.handlerTime = min(defaultHandlerTime+2*first.took, maxHandlerTime)
 	for _, f := range first.findings {
 		c.known = append(c.known, f.kind)
@@ -174,12 +297,16 @@ func (c *consumerCheck) whySkip(s scenario) string {
 	switch {
 	case slices.Contains(c.Skip, s.name):
 		return "ConsumerOptions.Skip names it"
+	case slices.ContainsFunc(s.variantOf, func(name string) bool { return slices.Contains(c.Skip, name) }):
+		return fmt.Sprintf("it is a variant of %q, and ConsumerOptions.Skip names one of them", s.variantOf)
+	case s.heartbeats && !c.Heartbeats:
+		return "it is for the promise Heartbeats"
 	case s.needsHandle && !c.handles:
 		return "it needs a consumer that calls env.Handle; if yours should, it may have dropped a body that it cannot read"
 	case s.fifo && !c.Order && !c.Concurrent && !c.allFIFO():
 		return `it is for consumers of FIFO queues: set Order, Concurrent, or a QueueName that ends with ".fifo"`
-	case s.slow && c.Loopback && !c.Heartbeats:
-		return "with Loopback, it takes longer than the visibility timeout in real time, so it runs only for Heartbeats"
+	case s.slow && c.realTime() && !c.Heartbeats:
+		return "without a bubble, it takes longer than the visibility timeout in real time, so it runs only for Heartbeats"
 	}
 	return ""
 }
@@ -189,16 +316,20 @@ type pace struct {
 	poll    time.Duration // the longest pause between two looks at the state
 	restart time.Duration // after the consumer has failed
 	settle  time.Duration // in which the consumer finishes what it has begun
-	outage  time.Duration
+	outages [2]time.Duration
+	idle    time.Duration
 	stop    time.Duration // after which a stop hangs
 	stuck   time.Duration // without progress
 	seeds   int
+	real    bool // there is no bubble
 }
 
 func (c *consumerCheck) pace() pace {
-	if c.Loopback {
+	if c.realTime() {
 		const ms = time.Millisecond
-		return pace{poll: tick, restart: 100 * ms, settle: 50 * ms, outage: time.Second, stop: stall, stuck: 2 * stall, seeds: 2}
+		return pace{poll: tick, restart: 100 * ms, settle: 50 * ms, outages: [2]time.Duration{time.Second, 300 * ms},
+			idle: 400 * ms, stop: stall, stuck: 2 * stall, seeds: 2, real: true}
 	}
-	return pace{poll: time.Second, restart: time.Second, settle: time.Minute, outage: 2 * time.Minute, stop: 2 * time.Minute, stuck: time.Hour, seeds: 20}
+	return pace{poll: time.Second, restart: time.Second, settle: time.Minute, outages: [2]time.Duration{2 * time.Minute, 2 * time.Minute},
+		idle: 2 * time.Hour, stop: 2 * time.Minute, stuck: time.Hour, seeds: 20}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -142,6 +143,26 @@ func TestCheckConsumerFindsBugs(t *testing.T) {
 			}
 		})},
 		{"slow handler", "never extends", "no heartbeat", options{Heartbeats: true}, loop{}.run},
+		{"slow batch", "extends only the message in work", "no heartbeat", options{Heartbeats: true}, each(func(c ctx, e env, m msg) {
+			withHeartbeat(c, e, m, 10*time.Second)
+		})},
+		{"failed heartbeat", "ends its heartbeat", "no heartbeat", options{Heartbeats: true}, mutant("heartbeat gives up").run},
+		{"slow stop", "stops its heartbeat first", "no heartbeat", options{Heartbeats: true}, mutant("heartbeat ends with the stop").run},
+		{"malformed body", "gives up the batch", "healthy dead letter", options{}, mutant("malformed body ends the batch").run},
+		{"failed entries", "confuses entries", "lost message", options{}, mutant("repeats the wrong entries").run},
+		{"backlog", "hoards messages", "healthy dead letter", options{}, buffered(10_000)},
+		{"idle", "leaks slots", "stuck queue", options{}, mutant("keeps the slot when idle").run},
+		{"failed send", "ignores a failed result", "lost message(?s).*output queue", options{}, each(func(c ctx, e env, m msg) {
+			e.OutputQueue.Send(c, memsqs.SendInput{Body: m.Body})
+			remove(e, m)
+		})},
+		{"failed send", "ignores a failed Park", "lost message", options{}, each(func(c ctx, e env, m msg) {
+			if !handle(c, e, m) {
+				e.Park(c, m.Body)
+				remove(e, m)
+			}
+		})},
+		{"one bad message", "deletes a failed bulk", "lost message", options{Bulk: true}, mutant("deletes the whole batch").run},
 		{"attributes", "expects strings", "healthy dead letter(?s).*panic: ", options{}, each(func(c ctx, e env, m msg) {
 			for _, a := range m.Attributes {
 				_ = a.StringValue[0]
@@ -233,6 +254,7 @@ func consumer() func(context.Context, *memsqstest.Env) error {
 }
 
 func TestCheckConsumerPasses(t *testing.T) {
+	t.Parallel()
 	promises := options{Once: true, Order: true, Heartbeats: true, Concurrent: true}
 	t.Run("plain loop", func(t *testing.T) { memsqstest.CheckConsumer(t, options{}, loop{}.run) })
 	t.Run("pubsub", func(t *testing.T) { memsqstest.CheckConsumer(t, promises, consumer()) })
@@ -274,6 +296,9 @@ func TestCheckConsumerPasses(t *testing.T) {
 }
 
 func TestLoopbackWaitsForLateDeletes(t *testing.T) {
+	if !fullSize() {
+		t.Skip("takes seconds of real time; set MEMSQS_CI")
+	}
 	late := loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
 		if env.Handle(ctx, m.Body) == nil {
 			time.AfterFunc(time.Second, func() { remove(env, m) })
@@ -296,7 +321,7 @@ func TestCheckConsumerSaysWhatItSkips(t *testing.T) {
 			remove(env, m)
 		}}.run)
 	})
-	require.Equal(t, 7, strings.Count(output, "it needs a consumer that calls env.Handle"))
+	require.Equal(t, 8, strings.Count(output, "it needs a consumer that calls env.Handle"))
 	require.Regexp(t, `SKIP: \w+/outage`, output)
 	require.Regexp(t, `PASS: \w+/seed_19`, output)
 }
@@ -331,4 +356,124 @@ func TestCheckConsumerNoticesFrozenClock(t *testing.T) {
 		outside := make(chan error)
 		require.True(t, memsqstest.Freezes(t, func(context.Context, *memsqstest.Env) error { return <-outside }))
 	})
+}
+
+// only returns opts with a Skip for all other scenarios.
+func only(opts options, names ...string) options {
+	opts.Seeds = -1
+	opts.Skip = slices.DeleteFunc(memsqstest.ScenarioNames()[1:], func(name string) bool { return slices.Contains(names, name) })
+	return opts
+}
+
+func TestNoEmptyPass(t *testing.T) {
+	output := inProcess(t, false, func() {
+		t.Run("old", func(t *testing.T) { memsqstest.CheckConsumer(t, only(options{}), mutant("never handles").run) })
+		t.Run("new", func(t *testing.T) {
+			memsqstest.CheckConsumer(t, options{RequireHandle: true}, mutant("never handles").run)
+		})
+	})
+	require.Contains(t, output, "/old: warning: loss was not checked")
+	require.NotRegexp(t, `FAIL: \w+/old`, output)
+	require.Contains(t, output, "without calling env.Handle")
+}
+
+func TestSkipLeavesOutVariants(t *testing.T) {
+	memsqstest.CheckConsumer(t, options{Skip: []string{"one bad message"}, Seeds: -1}, loop{batch: bulk}.run)
+}
+
+func TestFaultIsExplainedOnce(t *testing.T) {
+	output := inProcess(t, false, func() { memsqstest.CheckConsumer(t, options{}, mutant("deletes the whole batch").run) })
+	require.Equal(t, 1, strings.Count(output, "cure:"))
+	require.Equal(t, 1, strings.Count(output, "what happened in queue"))
+	require.Contains(t, output, `as in "poison message": message`)
+}
+
+func TestCrashKeepsFindings(t *testing.T) {
+	output := inProcess(t, false, func() {
+		memsqstest.CheckConsumer(t, options{}, loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			if remove(env, m); len(m.Body) > 500_000 {
+				os.Exit(1)
+			}
+			env.Handle(ctx, m.Body)
+		}}.run)
+	})
+	require.Regexp(t, `(?s)"poison message"\s+lost message: .*"large message"\n$`, output)
+}
+
+func TestFailedSetUpIsReportedOnce(t *testing.T) {
+	output := inProcess(t, false, func() {
+		for text, fail := range map[string]func(*testing.T, ...any){"no database": (*testing.T).Fatal, "no cache": (*testing.T).Error} {
+			for goodStarts := range 2 {
+				t.Run("", func(t *testing.T) {
+					memsqstest.CheckConsumer(t, options{}, func(ctx context.Context, env *memsqstest.Env) error {
+						if goodStarts--; goodStarts < 0 {
+							fail(t, text)
+							return errors.New("cannot start")
+						}
+						return loop{}.run(ctx, env)
+					})
+				})
+			}
+		}
+	})
+	require.Equal(t, 2, strings.Count(output, "no database"))
+	require.Equal(t, 2, strings.Count(output, "no cache"))
+}
+
+func TestInvalidCallHidesNoLoss(t *testing.T) {
+	reports := memsqstest.Findings(t, "poison message", options{}, loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		if env.Handle(ctx, m.Body) != nil && m.ReceiveCount < 3 {
+			env.Queue.ChangeVisibility(ctx, m.ReceiptHandle, 13*time.Hour)
+		} else {
+			remove(env, m)
+		}
+	}}.run)
+	require.Len(t, reports, 2)
+	require.Regexp(t, "^invalid call", reports[0])
+	require.Regexp(t, "^lost message", reports[1])
+}
+
+func TestMutexAroundHandler(t *testing.T) {
+	output := inProcess(t, true, func() {
+		var mu sync.Mutex // outlives each bubble
+		opts := options{RequireHandle: true}
+		if !fullSize() {
+			opts = only(opts, "one bad message")
+		}
+		memsqstest.CheckConsumer(t, opts, loop{batch: func(ctx context.Context, env *memsqstest.Env, msgs []memsqs.Message) {
+			var handlers sync.WaitGroup
+			defer handlers.Wait()
+			for _, m := range msgs {
+				handlers.Go(func() {
+					mu.Lock()
+					defer mu.Unlock()
+					handle(ctx, env, m)
+				})
+			}
+		}}.run)
+	})
+	require.Equal(t, 1, strings.Count(output, "goes on in real time"))
+}
+
+func TestMutexInStop(t *testing.T) {
+	if !fullSize() {
+		t.Skip("takes seconds of real time; set MEMSQS_CI")
+	}
+	output := inProcess(t, true, func() {
+		memsqstest.CheckConsumer(t, only(options{}, "stop"), func(ctx context.Context, env *memsqstest.Env) error {
+			var mu sync.Mutex
+			go loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+				mu.Lock()
+				defer mu.Unlock()
+				if ctx.Err() == nil {
+					handle(ctx, env, m)
+				}
+			}}.run(ctx, env)
+			<-ctx.Done()
+			mu.Lock()
+			defer mu.Unlock()
+			return nil
+		})
+	})
+	require.Contains(t, output, "goes on in real time")
 }

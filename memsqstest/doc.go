@@ -5,7 +5,7 @@
 // You can also write your own tests. This one checks that a worker deletes its message in the end, although the first delete fails:
 //
 //	func TestFailedDelete(t *testing.T) {
-//		synctest.Test(t, func(t *testing.T) {
+//		memsqstest.Test(t, func(t *testing.T) {
 //			q := memsqstest.NewQueue(t, memsqs.Config{})
 //			q.Put("order 1")
 //			q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))

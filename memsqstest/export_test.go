@@ -21,6 +21,30 @@ func Findings(t *testing.T, name string, opts ConsumerOptions, run func(context.
 	return reports
 }
 
+// FirstFinding runs the scenarios until one has a finding, and names both. It returns "" if all pass.
+func FirstFinding(t *testing.T, opts ConsumerOptions, run func(context.Context, *Env) error) string {
+	c := &consumerCheck{ConsumerOptions: opts, run: run}
+	all := slices.Clone(scenarios)
+	for seed := range opts.Seeds {
+		all = append(all, seedScenario(seed, false))
+	}
+	for _, s := range all {
+		if c.whySkip(s) != "" {
+			continue
+		}
+		o := c.try(t, s)
+		if len(o.findings) > 0 {
+			return s.name + ": " + o.describe(o.findings[0])
+		}
+		if s.first {
+			if c.learn(o); !c.handles {
+				return s.name + ": no call of Handle"
+			}
+		}
+	}
+	return ""
+}
+
 // Freezes reports whether a consumer stops the clock of the first scenario.
 func Freezes(t *testing.T, run func(context.Context, *Env) error) bool {
 	r := &trial{scenario: scenarios[0], run: run, pace: new(consumerCheck).pace()}

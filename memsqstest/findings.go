@@ -3,7 +3,7 @@ package memsqstest
 import (
 	"cmp"
 	"fmt"
-	"testing"
+	"slices"
 	"time"
 )
 
@@ -17,7 +17,7 @@ var (
 	lostMessage = &kind{
 		name: "lost message",
 		cost: "the work is never done, and no dead letter shows it",
-		cure: "delete a message only after its handler has succeeded",
+		cure: "delete a message only after its handler has succeeded; if the consumer stores failures itself, let it call env.Park",
 	}
 	healthyDeadLetter = &kind{
 		name:      "healthy dead letter",
@@ -73,8 +73,14 @@ var (
 	}
 	frozenClock = &kind{
 		name:      "the clock stands still",
-		cost:      "a processor core if the consumer spins; nothing if it waits for a mutex or the network",
+		cost:      "a processor core if the consumer spins; nothing if it waits for the network",
 		cure:      "end each loop when the context is done; otherwise " + withoutBubble,
+		endsCheck: true,
+	}
+	failedTest = &kind{
+		name:      "failed test",
+		cost:      "nothing, but the check cannot go on",
+		cure:      "see the test's own message",
 		endsCheck: true,
 	}
 	badSetUp = &kind{
@@ -95,20 +101,19 @@ type finding struct {
 type outcome struct {
 	scenario scenario
 	findings []finding
-	handles  bool          // the consumer has called Env.Handle
-	took     time.Duration // from the first receive until the queue was empty
-	log      string
+	hopeless bool // see kind.endsCheck
+	warnings []string
+	traits
+	took time.Duration // from the first receive until the queue was empty
+	log  string
 }
 
-// report fails the test if there are findings.
-func (o outcome) report(t testing.TB) {
-	t.Helper()
-	for _, f := range o.findings {
-		t.Error(o.describe(f))
-	}
-	if len(o.findings) > 0 && o.log != "" {
-		t.Log(o.log)
-	}
+// causes returns the findings without those that an invalid call explains.
+func causes(all []finding) []finding {
+	invalid := slices.ContainsFunc(all, func(f finding) bool { return f.kind == invalidCall })
+	return slices.DeleteFunc(slices.Clone(all), func(f finding) bool {
+		return invalid && (f.kind == stuckQueue || f.kind == healthyDeadLetter || f.kind == noHeartbeat)
+	})
 }
 
 func (o outcome) describe(f finding) string {

@@ -3,6 +3,7 @@ package memsqstest
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -65,6 +66,7 @@ func (q *Queue) RunLambda(ctx context.Context, handler any, opts LambdaOptions) 
 		}
 		return err
 	}
+	q.lambda.Store(true)
 	var invocations sync.WaitGroup
 	defer invocations.Wait()
 	slots := make(chan struct{}, m.Concurrency)
@@ -168,14 +170,18 @@ func (m *mapping) process(ctx context.Context, batch []record) {
 		return
 	}
 	failed, err := failedItems(response, batch)
+	var anyCase struct{ BatchItemFailures []json.RawMessage }
+	if json.Unmarshal(response, &anyCase); len(anyCase.BatchItemFailures) > 0 && len(failed) == 0 && err == nil {
+		q.warn(`the response of the Lambda handler has keys in the wrong case, so its failed messages are deleted; write "batchItemFailures" and "itemIdentifier"`)
+	}
 	switch {
 	case !m.ReportBatchItemFailures: // rule 29.6
 		if len(failed) > 0 {
-			m.warn(ignoredFailures)
+			q.warn(ignoredFailures)
 		}
 		failed = nil
 	case err != nil: // rule 29.9
-		m.warn("the response of the Lambda handler is malformed, so the whole batch fails: " + err.Error())
+		q.warn("the response of the Lambda handler is malformed, so the whole batch fails: " + err.Error())
 		return
 	}
 	var handles []string
@@ -186,7 +192,7 @@ func (m *mapping) process(ctx context.Context, batch []record) {
 			continue
 		}
 		if q.FIFO() && blocked[r.group] { // rule 29.11
-			m.warn("the Lambda handler goes on with a message group after a failure, which breaks its order; report the later messages as failed, too")
+			q.warn("the Lambda handler goes on with a message group after a failure, which breaks its order; report the later messages as failed, too")
 		}
 		handles = append(handles, r.receiptHandle)
 	}
@@ -221,9 +227,11 @@ func (m *mapping) invoke(ctx context.Context, batch []record) ([]byte, error) {
 	return nil, fmt.Errorf("timed out after %v", m.Timeout)
 }
 
+var errExited = errors.New("the goroutine has exited")
+
 // guard calls f, and then ended with its error, even if f panics or ends its goroutine.
 func guard(f func() error, ended func(error)) {
-	err := errors.New("the goroutine has exited")
+	err := errExited
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("panic: %v", v)
@@ -231,21 +239,4 @@ func guard(f func() error, ended func(error)) {
 		ended(err)
 	}()
 	err = f()
-}
-
-// warn adds a warning to the log, and keeps it for CheckWarnings.
-func (m *mapping) warn(warning string) {
-	q := m.queue
-	q.log.note("%s", warning)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if !slices.Contains(q.lambda, warning) {
-		q.lambda = append(q.lambda, warning)
-	}
-}
-
-func (q *Queue) lambdaWarnings() []string {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return slices.Clone(q.lambda)
 }

@@ -161,7 +161,9 @@ func TestLambdaWarnings(t *testing.T) {
 	}{
 		"ReportBatchItemFailures is off, so AWS deletes them": {firstFails, false},
 		"goes on with a message group after a failure":        {firstFails, true},
-		"malformed": {`[]`, true},
+		"wrong case":              {`{"BatchItemFailures": [{"ItemIdentifier": "ID"}]}`, true},
+		"needs an itemIdentifier": {`{"batchItemFailures": [{"ItemIdentifier": "ID"}]}`, true},
+		"malformed":               {`[]`, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			require.Contains(t, failure(t, func(t testing.TB) {

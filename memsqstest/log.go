@@ -14,8 +14,9 @@ import (
 
 // A log is a journal that keeps all events of a queue.
 type log struct {
-	queue memsqs.AnyQueue
-	start time.Time
+	queue  memsqs.AnyQueue
+	start  time.Time
+	adopts bool // see AdoptSettings
 
 	mu      sync.Mutex // guards the fields below
 	events  []event
@@ -27,7 +28,7 @@ type log struct {
 // An event is a change to a message, or a call that has failed.
 type event struct {
 	memsqs.Event
-	times  int           // how often in a row, if it is an extension or a failure
+	times  int           // how often in a row, if it is an extension, a failure or a note
 	at     time.Duration // since the start of the log
 	id     string
 	body   string
@@ -53,6 +54,17 @@ func newLog(q memsqs.AnyQueue) *log {
 }
 
 func (l *log) now() time.Time { return fault.Now(l.queue) }
+
+func (l *log) elapsed() time.Duration { return l.now().Sub(l.start) }
+
+// AdoptSettings is called when a client creates the queue again. A queue of CheckConsumer takes the
+// settings on which a consumer relies. The others, such as the redrive policy, belong to the scenario.
+func (l *log) AdoptSettings(wanted memsqs.Config) bool {
+	return l.adopts && l.queue.Configure(func(cfg *memsqs.Config) {
+		cfg.VisibilityTimeout, cfg.WaitTime = wanted.VisibilityTimeout, wanted.WaitTime
+		cfg.ContentBasedDeduplication = wanted.ContentBasedDeduplication
+	}) == nil
+}
 
 // Write is called by the queue.
 func (l *log) Write(c *memsqs.Change) error {
@@ -84,17 +96,17 @@ func (l *log) Write(c *memsqs.Change) error {
 
 // failure notes that a call fails on demand.
 func (l *log) failure(operation string, failure error) {
-	l.add(event{Event: eventFailure, times: 1, at: l.now().Sub(l.start), detail: fmt.Sprintf("%s: %v", operation, failure)})
+	l.add(event{Event: eventFailure, times: 1, at: l.elapsed(), detail: fmt.Sprintf("%s: %v", operation, failure)})
 }
 
 // note adds something that has happened outside the queue.
 func (l *log) note(format string, args ...any) {
-	l.add(event{Event: eventNote, at: l.now().Sub(l.start), detail: fmt.Sprintf(format, args...)})
+	l.add(event{Event: eventNote, times: 1, at: l.elapsed(), detail: fmt.Sprintf(format, args...)})
 }
 
 // Duplicated is called for the second delivery of a [Duplicate].
 func (l *log) Duplicated(m memsqs.Message) {
-	l.add(event{Event: eventDuplicate, at: l.now().Sub(l.start), id: m.ID, body: m.Body, group: m.GroupID, detail: "delivered once more"})
+	l.add(event{Event: eventDuplicate, at: l.elapsed(), id: m.ID, body: m.Body, group: m.GroupID, detail: "delivered once more"})
 }
 
 // changeCount returns a number that grows with each change to a message.
@@ -107,7 +119,7 @@ func (l *log) changeCount() int {
 func (l *log) add(e event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := len(l.events); n > 0 && e.Event == eventFailure && l.events[n-1].detail == e.detail {
+	if n := len(l.events); n > 0 && e.id == "" && e.times > 0 && l.events[n-1].detail == e.detail {
 		l.events[n-1].times++ // a loop must not push everything else out of the log
 		return
 	}
@@ -165,6 +177,26 @@ func (l *log) eventsOf(message string) []memsqs.Event {
 	return all
 }
 
+// wasVisible reports whether a message was visible at any time after since.
+func (l *log) wasVisible(id string, since time.Duration) bool {
+	now := l.elapsed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var due time.Duration
+	for _, e := range l.events {
+		switch {
+		case e.id != id || e.Event == eventDuplicate:
+		case e.at > since && e.at >= due:
+			return true
+		case e.Event == memsqs.EventDeleted:
+			return false
+		default:
+			due = e.due
+		}
+	}
+	return now >= due
+}
+
 // onlyGroup returns how many messages were sent, and their group if it is the same for all. Otherwise, n is 0.
 func (l *log) onlyGroup() (n int, group string) {
 	l.mu.Lock()
@@ -191,7 +223,7 @@ func (l *log) String() string {
 	l.mu.Unlock()
 
 	// Add the ends of visibility timeouts: the queue does not report them.
-	end := l.now().Sub(l.start)
+	end := l.elapsed()
 	next := make(map[string]time.Duration) // when something else happens to a message
 	for i := len(events) - 1; i >= 0; i-- {
 		e := events[i]
@@ -238,7 +270,7 @@ func (l *log) String() string {
 			}
 			message += "  "
 		}
-		if e.times > 1 && e.Event == eventFailure {
+		if e.times > 1 && e.id == "" {
 			e.detail += fmt.Sprintf(" (%d times)", e.times)
 		} else if e.times > 1 {
 			e.detail = fmt.Sprintf("%d times, now %s", e.times, e.detail)
@@ -247,7 +279,7 @@ func (l *log) String() string {
 		b.WriteString(strings.TrimRight(line+e.detail, " ") + "\n")
 	}
 	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
-	fmt.Fprintf(&b, "%9s  now: %s", short(l.now().Sub(l.start)), state)
+	fmt.Fprintf(&b, "%9s  now: %s", short(l.elapsed()), state)
 	for _, line := range l.diagnosis() {
 		fmt.Fprintf(&b, "\n%9s  %s", "", line)
 	}

@@ -7,7 +7,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
@@ -39,6 +42,19 @@ var (
 		"never parks", "no backoff", "ignores failed entries", "repeats all entries",
 	}
 )
+
+func TestMutants(t *testing.T) {
+	for i, m := range slices.Concat(harmful, harmless) {
+		if i%8 != 0 && !fullSize() {
+			continue
+		}
+		t.Run(string(m), func(t *testing.T) {
+			finding := memsqstest.FirstFinding(t, options{Heartbeats: true, Seeds: 20}, m.run)
+			t.Log(finding)
+			require.Equal(t, slices.Contains(harmful, m), finding != "")
+		})
+	}
+}
 
 // A mutant is a plain consumer with heartbeats and batches, in which the named line is dropped or
 // changed. The zero mutant is correct.

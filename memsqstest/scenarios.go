@@ -2,6 +2,7 @@ package memsqstest
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -16,10 +17,21 @@ type scenario struct {
 	needsHandle bool
 	fifo        bool
 	slow        bool // a handler outlasts the visibility timeout
+	heartbeats  bool // it checks only that promise
 	maxReceives int  // zero means 5, which AWS recommends
 	cures       cures
 	play        func(*trial)
+
+	variantOf []string // a consumer that must skip one of these cannot pass this one either
+
+	// hidden reports whether Heartbeats demands that a message was hidden, at the end of its handler.
+	hidden func(*Env) bool
+
+	// excused reports whether good messages can be dead letters. trial.mu is held.
+	excused func(*trial) bool
 }
+
+func yes[T *Env | *trial](T) bool { return true }
 
 // cures replace the usual cures of some faults.
 type cures map[*kind]string
@@ -27,6 +39,8 @@ type cures map[*kind]string
 // busyTime is how long a handler takes when a stop must meet it. Ten of them fit into the default
 // timeout of Lambda.
 const busyTime = 200 * time.Millisecond
+
+const noHoarding = "receive only when a worker is free: the visibility timeout also runs in a buffer"
 
 var scenarios = []scenario{{
 	name:  "first message",
@@ -49,11 +63,28 @@ var scenarios = []scenario{{
 	name:        "one bad message",
 	about:       "the handler always fails for one message among good ones",
 	needsHandle: true,
-	cures:       cures{healthyDeadLetter: "go on with a batch after a failure (in FIFO, with its other groups), and delete its good messages; in Lambda, use ReportBatchItemFailures"},
+	cures:       cures{healthyDeadLetter: "go on with a batch after a failure (in FIFO, with its other groups), and delete its good messages; in Lambda, use ReportBatchItemFailures; if a batch must fail as a whole, set Bulk"},
 	play: func(r *trial) {
 		r.put(2, task{})
 		r.put(1, task{failures: always})
 		r.put(2, task{})
+		r.start()
+	},
+}, {
+	name:        "malformed body",
+	about:       "among good messages, one is no JSON, and one has no fields",
+	variantOf:   []string{"one bad message", "poison message"},
+	maxReceives: 3,
+	cures: cures{
+		healthyDeadLetter: "go on with the batch after a body that cannot be read; if a batch must fail as a whole, set Bulk",
+		lostMessage:       "drop only the message that cannot be read",
+	},
+	play: func(r *trial) {
+		for _, body := range []string{"<malformed", "{}"} {
+			r.put(1, task{})
+			r.put(1, task{malformed: body, failures: always})
+		}
+		r.put(1, task{})
 		r.start()
 	},
 }, {
@@ -82,9 +113,106 @@ var scenarios = []scenario{{
 	needsHandle: true,
 	slow:        true,
 	maxReceives: 100,
+	hidden:      yes[*Env],
 	play: func(r *trial) {
 		r.put(1, task{outlasts: true})
 		r.start()
+	},
+}, {
+	name:        "slow batch",
+	about:       "messages wait for others for longer than the visibility timeout",
+	variantOf:   []string{"slow handler"},
+	needsHandle: true,
+	slow:        true,
+	maxReceives: 100,
+	hidden:      yes[*Env],
+	excused:     yes[*trial],
+	cures:       cures{noHeartbeat: "extend each message from its receive to its delete, or receive only as many as can start at once"},
+	play: func(r *trial) {
+		r.put(1, task{})
+		r.put(11, task{outlasts: true})
+		r.start()
+		if r.checkBatches(); !r.pace.real {
+			r.put(10, task{share: 0.3}) // only their sum is slow
+			r.checkBatches()
+		}
+	},
+}, {
+	name:        "failed heartbeat",
+	about:       "one extension of the visibility timeout fails while a slow handler runs",
+	variantOf:   []string{"slow handler"},
+	heartbeats:  true,
+	slow:        true,
+	maxReceives: 100,
+	// The next heartbeat may come too late: in production, the SDK would repeat the failed one.
+	hidden: func(e *Env) bool {
+		return e.Queue.log.callSummary().extensionFailed
+	},
+	excused: yes[*trial],
+	cures:   cures{noHeartbeat: "go on extending after an error, or end the handler's context"},
+	play: func(r *trial) {
+		slow := r.put(1, task{outlasts: true})
+		r.start()
+		r.waitForHandler(slow)
+		r.queue.Fail(1, "ChangeMessageVisibility", Code("InternalError"))
+	},
+}, {
+	name:       "slow stop",
+	about:      "the consumer is told to stop while a slow handler runs",
+	variantOf:  []string{"slow handler", "stop"},
+	heartbeats: true,
+	slow:       true,
+	hidden:     func(e *Env) bool { return !e.hasReturned() },
+	excused:    yes[*trial],
+	cures:      cures{noHeartbeat: "let the heartbeat end with the handler, not with the consumer's context"},
+	play: func(r *trial) {
+		slow := r.put(1, task{outlasts: true})
+		r.start()
+		r.waitForHandler(slow)
+		r.consumer.cancel()
+		r.wait(math.MaxInt64, func() bool { return r.stateOf(slow).running == 0 })
+		r.stop()
+		r.start()
+	},
+}, {
+	name:      "backlog",
+	about:     "many messages wait when the consumer starts",
+	variantOf: []string{"slow handler"},
+	hidden:    yes[*Env],
+	// A time limit can be right for the real handler. In real time, the clock skips a consumer's pauses.
+	excused: func(r *trial) bool { return r.cutShort || r.lambda || r.pace.real },
+	cures:   cures{healthyDeadLetter: noHoarding, noHeartbeat: noHoarding},
+	play: func(r *trial) {
+		switch {
+		case r.pace.real:
+			r.put(25, task{})
+		case r.Bulk || r.lambda: // they take large batches by design
+			r.put(300, task{})
+		default:
+			r.put(300, task{share: 1.0 / 30})
+		}
+		r.start()
+	},
+}, {
+	name:  "idle",
+	about: "a message arrives after a long time without any",
+	cures: cures{stuckQueue: "free a worker's slot after an empty receive, too, and limit the pause after it"},
+	play: func(r *trial) {
+		r.start()
+		r.waitForPoll()
+		r.sleep(tick)
+		detached := r.consumer.hasReturned()
+		r.wait(r.pace.idle, func() bool {
+			if r.pace.real {
+				r.queue.endpoint.endPolls()
+			}
+			return r.queue.log.callSummary().count > 1000
+		})
+		if !detached && r.consumer.hasReturned() { // a consumer can end when it has no work
+			r.stop()
+			r.start()
+		}
+		r.put(1, task{})
 	},
 }, {
 	name:  "attributes",
@@ -125,6 +253,32 @@ var scenarios = []scenario{{
 		r.start()
 	},
 }, {
+	name:        "failed entries",
+	about:       "the handler fails once for a message, and the deletes of two others fail",
+	variantOf:   []string{"throttled call", "poison message", "one bad message"},
+	maxReceives: 10,
+	cures:       cures{lostMessage: "find the failed entries of a batch by their ids, and repeat only those"},
+	play: func(r *trial) {
+		r.queue.Fail(2, "DeleteMessage", Code("InternalError"))
+		r.put(1, task{failures: 1})
+		r.put(4, task{})
+		r.start()
+	},
+}, {
+	name:      "failed send",
+	about:     "the first sends to the output queue and the dead-letter queue fail, and so does env.Park",
+	variantOf: []string{"poison message"},
+	excused:   yes[*trial],
+	cures:     cures{lostMessage: "delete a message only after its result or its copy is stored; a batch can fail in single entries"},
+	play: func(r *trial) {
+		r.dead.Fail(3, "SendMessage", Code("AccessDenied")) // the SDKs do not retry it
+		r.output.Fail(3, "SendMessage", Code("AccessDenied"))
+		r.put(1, task{})
+		r.start()
+		r.drain()
+		r.put(1, task{failures: always})
+	},
+}, {
 	name:  "lost answer",
 	about: "a receive and a delete take effect, but their answers get lost",
 	play: func(r *trial) {
@@ -153,10 +307,10 @@ var scenarios = []scenario{{
 		r.start()
 		r.waitForPoll()
 		// The SDKs do not retry the first error, so their pauses do not hide a busy loop.
-		for _, code := range []string{"AccessDenied", "ServiceUnavailable"} {
+		for i, code := range []string{"AccessDenied", "ServiceUnavailable"} {
 			repair := r.queue.Fail(-1, "", Code(code))
 			r.put(1, task{})
-			r.sleep(r.pace.outage)
+			r.sleep(r.pace.outages[i])
 			repair()
 		}
 	},
@@ -168,7 +322,7 @@ var scenarios = []scenario{{
 		r.put(5, task{takes: busyTime})
 		r.stopWhenBusy()
 		r.sleep(r.pace.settle)
-		r.start()
+		r.resume()
 	},
 }, {
 	name:  "message during stop",
@@ -181,7 +335,7 @@ var scenarios = []scenario{{
 		r.put(3, task{takes: busyTime})
 		r.interrupt()
 		r.sleep(r.pace.settle)
-		r.start()
+		r.resume()
 	},
 }, {
 	name:        "quick restart",
@@ -193,7 +347,7 @@ var scenarios = []scenario{{
 			r.put(2, task{takes: busyTime})
 			r.stopWhenBusy()
 		}
-		r.start()
+		r.resume()
 	},
 }, {
 	name:        "slow group",
@@ -203,7 +357,7 @@ var scenarios = []scenario{{
 	play: func(r *trial) {
 		slow := r.put(1, task{takes: 2500 * time.Millisecond})
 		r.start()
-		r.wait(r.pace.stuck, func() bool { return r.stateOf(slow).attempts > 0 })
+		r.waitForHandler(slow)
 		r.put(1, task{overtakes: slow})
 	},
 }, {

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,8 +36,9 @@ type Endpoint struct {
 
 	t           testing.TB
 	clock       *memsqs.ManualClock
-	handlerTime time.Duration
-	handlers    atomic.Int64 // that are known to run; the clock does not skip meanwhile
+	handlerTime atomic.Int64            // a time.Duration
+	handlers    atomic.Int64            // that are known to run; the clock does not skip meanwhile
+	earlier     atomic.Pointer[url.URL] // AWS_ENDPOINT_URL, which still gets the calls of other services
 	close       func()
 
 	mu     sync.Mutex // guards queues
@@ -55,14 +58,22 @@ type Endpoint struct {
 // seconds more than HandlerTime.
 //
 // Serve replaces the SDKs' environment variables with its endpoint and made-up credentials. The SDK
-// v1 reads no endpoint from there, so Serve also replaces [http.DefaultClient], and makes
+// v1 reads no endpoint from there, so Serve also redirects [http.DefaultClient], and makes
 // [http.DefaultTransport] refuse the hosts of AWS. Serve cannot redirect a client that has its own
-// transport and ignores AWS_ENDPOINT_URL, or one that is built before or after the test.
+// transport and ignores AWS_ENDPOINT_URL, or has read the environment before the test.
+//
+// Fakes of other services keep their endpoints, and a mock transport gets all requests except those
+// for SQS and SNS.
 //
 // Serve changes the whole process, so the test cannot be parallel. In a bubble, Serve ends the test.
 func Serve(t testing.TB, opts ServeOptions) *Endpoint {
 	t.Helper()
-	e := serve(t, opts)
+	if opts.HandlerTime < 0 {
+		t.Fatalf("memsqstest: HandlerTime is %v; it must not be negative", opts.HandlerTime)
+	}
+	e := serve(t)
+	e.reset(cmp.Or(opts.HandlerTime, defaultHandlerTime))
+	redirectSDKs(t, e)
 	t.Cleanup(func() {
 		for _, q := range e.allQueues() {
 			q.printLog()
@@ -71,17 +82,14 @@ func Serve(t testing.TB, opts ServeOptions) *Endpoint {
 	return e
 }
 
-// serve is Serve without the logs.
-func serve(t testing.TB, opts ServeOptions) *Endpoint {
+// serve starts an endpoint, and changes nothing else.
+func serve(t testing.TB) *Endpoint {
 	t.Helper()
 	if fault.InBubble() {
 		t.Fatal("memsqstest.Serve cannot run in a synctest bubble, whose clock stands still while a goroutine waits for the network; " +
 			"remove synctest.Test, or use memsqstest.HTTPClient or awssqstest.Config")
 	}
-	if opts.HandlerTime < 0 {
-		t.Fatalf("memsqstest: HandlerTime is %v; it must not be negative", opts.HandlerTime)
-	}
-	e := &Endpoint{t: t, clock: memsqs.NewManualClock(time.Now()), handlerTime: cmp.Or(opts.HandlerTime, defaultHandlerTime)}
+	e := &Endpoint{t: t, clock: memsqs.NewManualClock(time.Now())}
 	var err error
 	if e.Server, err = newServer(sqshttp.Options{Clock: e.clock, OnAdd: e.added}); err != nil {
 		t.Fatal(err)
@@ -91,7 +99,6 @@ func serve(t testing.TB, opts ServeOptions) *Endpoint {
 		t.Fatal(err)
 	}
 	e.URL = "http://" + listener.Addr().String()
-	redirectSDKs(t, e)
 
 	server := &http.Server{Handler: http.HandlerFunc(e.answer)}
 	ctx, stopClock := context.WithCancel(context.Background())
@@ -101,7 +108,6 @@ func serve(t testing.TB, opts ServeOptions) *Endpoint {
 	e.close = sync.OnceFunc(func() {
 		// A consumer that stops gets out of its long poll. One that never stops stays in the next
 		// poll for ever: after an error it might spin, or end the process.
-		const grace = 50 * time.Millisecond
 		stopClock()
 		if e.endPolls() {
 			time.Sleep(grace)
@@ -115,8 +121,21 @@ func serve(t testing.TB, opts ServeOptions) *Endpoint {
 	return e
 }
 
+// reset removes all queues, and sets the HandlerTime.
+func (e *Endpoint) reset(handlerTime time.Duration) {
+	e.Server.Reset()
+	e.handlerTime.Store(int64(handlerTime))
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.queues = nil
+}
+
 // answer answers a request. It uses Do, which tells the logs of each call.
 func (e *Endpoint) answer(w http.ResponseWriter, r *http.Request) {
+	if earlier := e.earlier.Load(); earlier != nil && accessKeyOf(r) != "" && !isForUs(r) {
+		httputil.NewSingleHostReverseProxy(earlier).ServeHTTP(w, r)
+		return
+	}
 	resp, err := e.Server.Do(r)
 	if err != nil { // such as LostAnswer
 		panic(http.ErrAbortHandler)

@@ -11,6 +11,9 @@ import (
 const (
 	tick = 5 * time.Millisecond
 
+	// grace is how long a program gets for its next call.
+	grace = 50 * time.Millisecond
+
 	// stall is how long a program can do nothing in real time. The SDKs pause for up to 20 seconds.
 	stall = 25 * time.Second
 )
@@ -33,13 +36,14 @@ func (e *Endpoint) runClock(ctx context.Context) {
 // skip moves the clock to the next message for which the program waits, if there is one and if the
 // queues have been quiet for long enough. It reports whether it has moved the clock.
 func (e *Endpoint) skip(quiet time.Duration) bool {
-	if quiet < e.handlerTime/4 {
+	handlerTime := time.Duration(e.handlerTime.Load())
+	if quiet < handlerTime/4 {
 		return false
 	}
 	var due []time.Time
 	for _, q := range e.allQueues() {
 		stats := q.Stats()
-		if stats.InFlight > 0 && quiet < e.handlerTime {
+		if stats.InFlight > 0 && quiet < handlerTime {
 			return false
 		}
 		if q.endpoint == e && (stats.Waiting > 0 || q.log.callSummary().asks) {
@@ -80,7 +84,7 @@ func (e *Endpoint) wait(within time.Duration, done func() bool) bool {
 		if e.clock.Now().Sub(start) > within {
 			return false
 		}
-		if limit := stall + e.handlerTime; time.Since(changed) > limit {
+		if limit := stall + time.Duration(e.handlerTime.Load()); time.Since(changed) > limit {
 			e.t.Logf("no message has changed for %v of real time, so the test does not wait any longer", limit)
 			return false
 		}

@@ -18,7 +18,9 @@ import (
 type task struct {
 	failures  int           // attempts that fail
 	takes     time.Duration // for the first attempt; zero means a moment
-	outlasts  bool          // the first attempt takes longer than the visibility timeout
+	outlasts  bool          // the first attempt lasts until the end of a stall, which is longer than the visibility timeout
+	share     float64       // of the visibility timeout, which the first attempt takes
+	malformed string        // replaces the body; the consumer can drop such a message
 	group     string        // in a FIFO queue; empty means a group of its own
 	overtakes *task         // must not hold this task back
 	change    func(*memsqs.SendInput)
@@ -26,11 +28,15 @@ type task struct {
 	// trial.mu guards these.
 	id, body, messageID string
 	attempts, failed    int
-	successes           int
-	resting             bool // the latest attempt has failed on purpose
+	running, successes  int
+	handledAt           time.Duration // on the log's clock, for the first time
+	resting             bool          // the latest attempt has failed on purpose
 }
 
 const always = math.MaxInt
+
+// isIn reports whether a text is the task's body, or has its id.
+func (t *task) isIn(text string) bool { return text == t.body || strings.Contains(text, t.id) }
 
 // put sends n messages like the given one, and returns the last.
 func (r *trial) put(n int, like task) (last *task) {
@@ -42,9 +48,13 @@ func (r *trial) put(n int, like task) (last *task) {
 			in.Body = r.Body(last.id)
 		}
 		maps.Copy(in.Attributes, r.Attributes)
-		if r.queue.FIFO() {
+		in.Body = cmp.Or(last.malformed, in.Body)
+		if r.queue.FIFO() || r.Order { // a consumer for FIFO queues relies on groups
 			last.group = cmp.Or(last.group, last.id[:8])
-			in.GroupID, in.DeduplicationID = last.group, last.id
+			in.GroupID = last.group
+		}
+		if r.queue.FIFO() {
+			in.DeduplicationID = last.id
 		}
 		if last.change != nil {
 			last.change(&in)
@@ -67,46 +77,59 @@ func (r *trial) put(n int, like task) (last *task) {
 // ctx is done first, Handle fails.
 func (e *Env) Handle(ctx context.Context, body string) error {
 	r := e.trial
+	if next := r.next.Load(); next != nil && !r.knows(body) { // the consumer has outlived its scenario
+		return next.template.Handle(ctx, body)
+	}
 	defer r.queue.holdClock()()
-	t, first := e.begin(body)
+	began := r.queue.log.elapsed()
+	t, takes := e.begin(body)
 	if t == nil {
 		return errors.New("memsqstest: the scenario has no such message")
 	}
-	takes := 10 * time.Millisecond
-	if first { // later attempts must fit into a consumer's time limit
-		takes = max(takes, t.takes)
-	}
-	outlasts := t.outlasts && first
-	if outlasts {
-		lease := min(r.queue.log.callSummary().longestLease, 10*time.Minute)
-		if takes = 4 * lease; r.Loopback {
-			takes = lease * 3 / 2
-		}
-	}
 	var err error
-	if !sleep(ctx, takes) {
+	if r.canSleep() && !sleep(ctx, takes) {
 		time.Sleep(busyTime / 2) // a real handler does not end at once either
 		err = ctx.Err()
-	} else if outlasts && r.Heartbeats && r.queue.Stats().Returned > 0 {
-		r.found(noHeartbeat, "message %.8s became visible while its handler ran for %s", t.messageID, short(takes))
+	} else if r.Heartbeats && r.scenario.hidden != nil && r.queue.log.wasVisible(t.messageID, began) && r.scenario.hidden(e) {
+		r.found(noHeartbeat, "message %.8s became visible before the end of its handler, which ran for %s", t.messageID, short(takes))
 	}
 	return e.end(t, err)
 }
 
-// begin notes the start of an attempt, and returns its task, or nil.
-func (e *Env) begin(body string) (t *task, first bool) {
+// Park takes the place of the table or bucket in which a consumer stores a failed message before it
+// deletes it. Pass the same text as to [Env.Handle]. The message then counts as a dead letter. If
+// Park fails, the consumer must not delete the message.
+func (e *Env) Park(ctx context.Context, body string) error {
+	in := memsqs.SendInput{Body: body}
+	if e.DeadLetterQueue.FIFO() {
+		in.GroupID, in.DeduplicationID = "parked", text.NewUUID()
+	}
+	_, err := e.DeadLetterQueue.Send(ctx, in)
+	return err
+}
+
+func (r *trial) knows(body string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.tasks, func(t *task) bool { return t.isIn(body) })
+}
+
+// begin notes the start of an attempt. It returns its task, or nil, and how long it takes.
+func (e *Env) begin(body string) (t *task, takes time.Duration) {
 	r := e.trial
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.handles = true
-	matches := func(t *task) bool { return body == t.body || strings.Contains(body, t.id) }
+	matches := func(t *task) bool { return t.isIn(body) }
 	i := slices.IndexFunc(r.tasks, matches)
 	if i < 0 || slices.ContainsFunc(r.tasks[i+1:], matches) {
-		r.foundLocked(badSetUp, "env.Handle got %s, which does not identify one message", quote(body, 100))
-		return nil, false
+		if !slices.ContainsFunc(r.tasks, func(t *task) bool { return t.malformed != "" }) {
+			r.foundLocked(badSetUp, "env.Handle got %s, which does not identify one message", quote(body, 100))
+		}
+		return nil, 0
 	}
 	t = r.tasks[i]
-	t.attempts, t.resting = t.attempts+1, false
+	t.attempts, t.running, t.resting = t.attempts+1, t.running+1, false
 	e.running++
 	if t.attempts == 1000 {
 		r.foundLocked(stuckQueue, "message %.8s has had 1,000 attempts, and still is no dead letter", t.messageID)
@@ -119,7 +142,20 @@ func (e *Env) begin(body string) (t *task, first bool) {
 			r.foundLocked(outOfOrder, "message %.8s was handled before the earlier message %.8s had succeeded", t.messageID, earlier.messageID)
 		}
 	}
-	return t, t.attempts == 1
+	const moment = 10 * time.Millisecond
+	if t.attempts > 1 { // later attempts must fit into a consumer's time limit
+		return t, moment
+	}
+	lease := min(r.queue.log.callSummary().longestLease, 10*time.Minute)
+	if t.outlasts && r.stallEnd.IsZero() {
+		if r.stallEnd = time.Now().Add(4 * lease); r.pace.real {
+			r.stallEnd = time.Now().Add(lease * 3 / 2)
+		}
+	}
+	if t.outlasts {
+		takes = time.Until(r.stallEnd)
+	}
+	return t, max(moment, takes, t.takes, time.Duration(t.share*float64(lease)))
 }
 
 // end notes the end of an attempt, and returns its result.
@@ -128,6 +164,8 @@ func (e *Env) end(t *task, interrupted error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.running--
+	t.running--
+	r.cutShort = r.cutShort || interrupted != nil
 	e.overlaps = e.overlaps || e.returned
 	err := interrupted
 	if err == nil && t.failed < t.failures {
@@ -139,6 +177,7 @@ func (e *Env) end(t *task, interrupted error) error {
 		return err
 	}
 	r.queue.log.note("%.8s is handled", t.messageID)
+	t.handledAt = cmp.Or(t.handledAt, r.queue.log.elapsed())
 	if t.successes++; t.successes > 1 && r.Once {
 		r.foundLocked(handledTwice, "the handler has succeeded twice for message %.8s", t.messageID)
 	}
@@ -151,21 +190,50 @@ func (r *trial) stateOf(t *task) task {
 	return *t
 }
 
-// account checks where each message has ended.
-func (r *trial) account() {
-	dead := r.dead.Peek(1000)
+// account checks where each message has ended. Unless the queue was drained, it looks only for losses.
+func (r *trial) account(drained bool) {
+	const all = 10_000
+	left, dead, results := r.queue.Peek(all), r.dead.Peek(all), r.output.Peek(all)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.warnings = append(r.warnings, r.queue.slipWarnings()...)
+	if r.scenario.first {
+		r.forwards, r.lambda, r.log = len(results) > 0, r.queue.lambda.Load(), cmp.Or(r.log, r.queue.log.String())
+	}
+	excused := r.scenario.excused != nil && r.scenario.excused(r) ||
+		r.Bulk && slices.ContainsFunc(r.tasks, func(t *task) bool { return t.failures > 0 })
 	for _, t := range r.tasks {
-		// A consumer can also send a copy to the dead-letter queue itself.
-		isDead := slices.ContainsFunc(dead, func(m memsqs.MessageState) bool {
-			return m.ID == t.messageID || m.Body == t.body || strings.Contains(m.Body, t.id)
-		})
+		// A consumer can also send a copy itself, or give the queue another dead-letter queue.
+		same := func(m memsqs.MessageState) bool { return t.isIn(m.Body) }
 		switch {
-		case isDead && t.failed == 0:
-			r.foundLocked(healthyDeadLetter, "message %.8s is in the dead-letter queue, although nothing is wrong with it%s", t.messageID, r.hints())
-		case !isDead && r.handles && t.successes == 0:
+		case t.malformed != "" || t.running > 0 || slices.ContainsFunc(left, same):
+		case slices.ContainsFunc(dead, same) || r.queue.Count(t.messageID, memsqs.EventMoved) > 0:
+			if drained && t.failed == 0 && !excused {
+				r.foundLocked(healthyDeadLetter, "message %.8s is in the dead-letter queue, although nothing is wrong with it%s", t.messageID, r.hints())
+			}
+		case r.handles && t.successes == 0:
 			r.foundLocked(lostMessage, "message %.8s was deleted, but its handler has never succeeded%s", t.messageID, r.hints())
+		case r.forwards && !slices.ContainsFunc(results, same):
+			r.foundLocked(lostMessage, "message %.8s was deleted, but no body in the output queue has its id%s", t.messageID, r.hints())
 		}
+	}
+}
+
+// checkBatches drains the queue. With Heartbeats, it then looks for messages whose timeouts have run
+// out while they waited for others.
+func (r *trial) checkBatches() {
+	r.drain()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.Heartbeats || r.cutShort {
+		return
+	}
+	for _, t := range r.tasks {
+		if t.successes > 1 || t.successes == 1 && r.queue.log.wasVisible(t.messageID, t.handledAt) {
+			r.foundLocked(noHeartbeat, "message %.8s became visible while it waited for its handler or its delete", t.messageID)
+		}
+	}
+	if len(r.findings) == 0 && r.queue.wasLate() {
+		r.warnings = append(r.warnings, "a message became visible while it waited for its handler; a second instance of the consumer would get it too")
 	}
 }

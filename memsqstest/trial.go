@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -25,66 +25,35 @@ type trial struct {
 	scenario scenario
 	run      func(context.Context, *Env) error
 	pace     pace
-	known    []*kind      // faults that are not reported again
-	looks    atomic.Int64 // at the state; it stops growing if the bubble's clock stands still
+	known    []*kind    // faults that are not reported again
+	test     *testing.T // which run can fail
+	crash    io.Writer  // see crashOutput
 
-	queue, dead *Queue
-	template    Env
-	consumer    *Env   // the latest start
-	interrupted []*Env // the earlier ones
+	// In a bubble:
+	looks     atomic.Int64 // at the state; it stops growing if the clock stands still
+	locks     atomic.Bool  // a mutex of the consumer stops the clock
+	probed    atomic.Bool
+	realTicks <-chan time.Time
 
-	mu       sync.Mutex // guards the fields below; locked before the queues
+	// The trials before and after this one at the same endpoint:
+	previous *trial
+	next     atomic.Pointer[trial]
+
+	queue, dead, output *Queue
+	template            Env
+	consumer            *Env   // the latest start
+	interrupted         []*Env // the earlier ones
+
+	mu sync.Mutex // guards the fields below; locked before the queues
+	traits
 	tasks    []*task
-	handles  bool          // the consumer calls Env.Handle
+	stallEnd time.Time     // of the tasks that outlast the visibility timeout
+	cutShort bool          // the consumer has ended the context of a handler
 	exit     string        // how the consumer has last ended by itself
 	took     time.Duration // see outcome
 	findings []finding
+	warnings []string
 	log      string
-}
-
-// try runs a scenario.
-func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
-	t.Helper()
-	r := &trial{ConsumerOptions: c.ConsumerOptions, scenario: s, run: c.run, pace: c.pace(), known: c.known, handles: c.handles}
-	if c.Loopback {
-		e := serve(t, ServeOptions{HandlerTime: cmp.Or(c.handlerTime, maxHandlerTime)})
-		defer e.close()
-		r.play(t, e)
-	} else {
-		r.playInBubble(t, 20*time.Second)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return outcome{s, slices.Clone(r.findings), r.handles, r.took, r.log}
-}
-
-// playInBubble plays the scenario in a bubble. It abandons the bubble if goroutines remain in it,
-// or if its clock stands still for the given real time.
-func (r *trial) playInBubble(t *testing.T, patience time.Duration) {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		defer func() {
-			if v := recover(); v != nil && !strings.HasPrefix(fmt.Sprint(v), "deadlock: main bubble goroutine has exited") {
-				panic(v)
-			}
-		}()
-		synctest.Test(t, func(*testing.T) {
-			r.play(t, nil)
-			time.Sleep(r.pace.settle)
-		})
-	}()
-	for looks, still := int64(0), 0; still < 10; still++ {
-		select {
-		case <-ended:
-			return
-		case <-time.After(patience / 10):
-		}
-		if n := r.looks.Load(); n != looks {
-			looks, still = n, -1
-		}
-	}
-	r.found(frozenClock, "for %v of real time, a goroutine has been busy or has waited for something outside the bubble", patience)
 }
 
 // play plays the scenario, at an endpoint unless e is nil.
@@ -99,10 +68,8 @@ func (r *trial) play(t *testing.T, e *Endpoint) {
 	r.drain()
 	drained := !r.isOver() && r.queue.Stats().Messages == 0
 	r.stop()
-	if drained {
-		r.account()
-	}
 	r.look()
+	r.account(drained)
 }
 
 func (r *trial) setUp(t *testing.T, e *Endpoint) (err error) {
@@ -121,17 +88,50 @@ func (r *trial) setUp(t *testing.T, e *Endpoint) (err error) {
 	if r.dead, err = create(t, cfg); err != nil {
 		return err
 	}
+	out := cfg
+	if out.Name = "memsqs-output"; r.allFIFO() {
+		out.Name, out.ContentBasedDeduplication = out.Name+suffix, true
+	}
+	if r.output, err = create(t, out); err != nil {
+		return err
+	}
 	cfg.Name, cfg.VisibilityTimeout = cmp.Or(r.QueueName, "queue"+suffix), new(cmp.Or(r.VisibilityTimeout, 30*time.Second))
 	cfg.Retention -= 24 * time.Hour // or a pubsub.Consumer warns
-	cfg.DeadLetterQueue, cfg.MaxReceiveCount = r.dead, cmp.Or(r.scenario.maxReceives, 5)
+	r.setRedrivePolicy(&cfg)
 	if r.queue, err = create(t, cfg); err != nil {
 		return err
 	}
 	r.template = Env{
 		Queue: r.queue, DeadLetterQueue: r.dead, QueueName: cfg.Name, QueueURL: queueURL(url, cfg.Name),
 		HTTPClient: &http.Client{Transport: server}, Endpoint: url, trial: r,
+		OutputQueue: r.output, OutputQueueURL: queueURL(url, out.Name),
 	}
-	return cmp.Or(server.Add(r.dead), server.Add(r.queue))
+	for _, q := range []*Queue{r.dead, r.output, r.queue} {
+		q.trial, q.log.adopts = r, true
+		err = cmp.Or(err, server.Add(q))
+	}
+	for _, client := range r.clients {
+		client.Transport = server
+	}
+	r.lend(r.template.HTTPClient)
+	if r.previous != nil {
+		r.previous.next.Store(r)
+	}
+	return err
+}
+
+func (r *trial) setRedrivePolicy(cfg *memsqs.Config) {
+	cfg.DeadLetterQueue, cfg.MaxReceiveCount = r.dead, cmp.Or(r.scenario.maxReceives, 5)
+}
+
+// lend notes a client that the consumer gets, so that later scenarios can point it at their queues.
+// With Loopback, the server stays instead, and an earlier consumer may still use the client.
+func (r *trial) lend(client *http.Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.scenario.first && !r.Loopback {
+		r.clients = append(r.clients, client)
+	}
 }
 
 // start starts the consumer under a supervisor.
@@ -156,12 +156,17 @@ func (r *trial) runOnce(ctx context.Context, env *Env) error {
 	// A process that fails takes its goroutines with it.
 	process, kill := context.WithCancel(ctx)
 	result := make(chan error)
+	passed := r.test != nil && !r.test.Failed()
 	go guard(func() error { return r.run(process, env) }, func(err error) { result <- err })
 	err := <-result
 	exit := "the consumer has returned nil before its context was done"
 	if context.AfterFunc(ctx, kill); err != nil {
 		kill()
 		exit = fmt.Sprint("the consumer has ended with: ", err)
+	}
+	if err == errExited || passed && r.test.Failed() && ctx.Err() == nil {
+		r.found(failedTest, "the function that runs the consumer has ended or failed the test")
+		return nil
 	}
 	if ctx.Err() == nil {
 		r.queue.log.note("%s", exit)
@@ -190,12 +195,31 @@ func (r *trial) stop() {
 		if e := r.queue.endpoint; e != nil && time.Since(skipped) > busyTime && e.handlers.Load() == 0 && e.endPolls() {
 			skipped = time.Now()
 		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return env.returned
+		return env.hasReturned()
 	}) && !r.isOver() {
 		r.found(hangingStop, "the consumer still runs %s after its context was done", short(limit))
 	}
+}
+
+func (e *Env) hasReturned() bool {
+	e.trial.mu.Lock()
+	defer e.trial.mu.Unlock()
+	return e.returned
+}
+
+// outlives reports whether the consumer still calls the endpoint after its stop.
+func (r *trial) outlives() bool {
+	r.mu.Lock()
+	stops := r.handles && !slices.Contains(r.Skip, "stop") && len(r.findings)+len(r.known) == 0
+	r.mu.Unlock()
+	if stops || r.queue == nil || r.queue.endpoint == nil {
+		return false
+	}
+	r.queue.endpoint.endPolls()
+	time.Sleep(grace)
+	calls := r.queue.log.callSummary().count
+	time.Sleep(grace)
+	return r.queue.Stats().Waiting > 0 || r.queue.log.callSummary().count > calls+1 // one can be late
 }
 
 // interrupt stops a consumer that has work to do.
@@ -204,6 +228,16 @@ func (r *trial) interrupt() {
 		r.interrupted = append(r.interrupted, r.consumer)
 	}
 	r.stop()
+}
+
+// resume starts the consumer after the last interruption, when slow handlers would only cost time.
+func (r *trial) resume() {
+	r.mu.Lock()
+	for _, t := range r.tasks {
+		t.takes = 0
+	}
+	r.mu.Unlock()
+	r.start()
 }
 
 // stopWhenBusy starts the consumer, and stops it as soon as it works on a message.
@@ -224,6 +258,11 @@ func (r *trial) waitForPoll() {
 	r.wait(r.pace.stop, func() bool { return r.queue.Stats().Waiting > 0 || r.queue.log.callSummary().received })
 }
 
+// waitForHandler waits until the first attempt of a task has begun.
+func (r *trial) waitForHandler(t *task) {
+	r.wait(r.pace.stuck, func() bool { return r.stateOf(t).attempts > 0 })
+}
+
 // drain waits until the queue is empty and no handler runs.
 func (r *trial) drain() {
 	progress, progressed := 0, time.Now()
@@ -232,7 +271,7 @@ func (r *trial) drain() {
 	r.wait(math.MaxInt64, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		running := r.consumer.running > 0 || slices.ContainsFunc(r.interrupted, func(e *Env) bool { return e.running > 0 })
+		running := slices.ContainsFunc(r.tasks, func(t *task) bool { return t.running > 0 })
 		stats := r.queue.Stats()
 		if stats.Received == 0 {
 			untouched = time.Now()
@@ -246,7 +285,7 @@ func (r *trial) drain() {
 		} else if time.Since(changed) > r.pace.settle {
 			r.skipBackoff()
 		}
-		n := min(int(stats.Received), 200)
+		n := min(int(stats.Received), 200+5*len(r.tasks))
 		for _, t := range r.tasks {
 			n += min(t.attempts, 25)
 		}
@@ -254,7 +293,7 @@ func (r *trial) drain() {
 			progress, progressed = n, time.Now()
 		}
 		limit := r.pace.stuck
-		if calls := r.queue.log.callSummary(); !r.Loopback {
+		if calls := r.queue.log.callSummary(); !r.pace.real {
 			limit += 2 * calls.longestWait
 		} else if r.scenario.slow {
 			limit += 2 * calls.longestLease
@@ -308,16 +347,20 @@ func (r *trial) poll(within time.Duration, done func() bool) bool {
 
 // look looks for the faults that can happen at any time.
 func (r *trial) look() {
+	// The scenario decides how many attempts a message has, even with the consumer's own policy.
+	if cfg := r.queue.Config(); cfg.DeadLetterQueue != nil && cfg.DeadLetterQueue.Config().Name != r.dead.Config().Name {
+		r.queue.Configure(r.setRedrivePolicy)
+	}
 	calls := r.queue.log.callSummary()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if invalid := cmp.Or(calls.invalid, r.dead.log.callSummary().invalid); invalid != "" {
+	if invalid := cmp.Or(calls.invalid, r.dead.log.callSummary().invalid, r.output.log.callSummary().invalid); invalid != "" {
 		r.foundLocked(invalidCall, "SQS refuses %s", invalid)
 	}
 	if loop := cmp.Or(calls.flood, calls.loop); loop != "" {
 		r.foundLocked(busyLoop, "%s", loop)
 	}
-	if slices.Contains(r.queue.lambdaWarnings(), ignoredFailures) {
+	if slices.Contains(r.queue.slipWarnings(), ignoredFailures) {
 		r.foundLocked(lostMessage, "%s", ignoredFailures)
 	}
 	if slices.ContainsFunc(r.interrupted, func(e *Env) bool { return e.overlaps }) {
@@ -326,16 +369,18 @@ func (r *trial) look() {
 }
 
 // isOver reports whether a finding ends the scenario. The first scenario goes on where it can, to
-// learn as much as possible.
+// learn as much as possible. All go on after an invalid call, which could hide a loss.
 func (r *trial) isOver() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.findings, func(f finding) bool { return f.kind.endsCheck || !r.scenario.first })
+	return r.locks.Load() || slices.ContainsFunc(r.findings, func(f finding) bool {
+		return f.kind.endsCheck || !r.scenario.first && f.kind != invalidCall
+	})
 }
 
 // hints returns what else may explain a finding. r.mu must be held.
 func (r *trial) hints() string {
-	hints := append([]string{""}, r.queue.lambdaWarnings()...)
+	hints := append([]string{""}, r.queue.slipWarnings()...)
 	if r.exit != "" {
 		hints = append(hints, r.exit)
 	}
@@ -353,8 +398,17 @@ func (r *trial) foundLocked(k *kind, format string, args ...any) {
 	if slices.Contains(r.known, k) || slices.ContainsFunc(r.findings, func(f finding) bool { return f.kind == k }) {
 		return
 	}
-	r.findings = append(r.findings, finding{k, strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " ")})
+	f := finding{k, strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " ")}
+	r.findings = append(r.findings, f)
+	r.onCrash("    " + k.name + ": " + f.happened)
 	if k != frozenClock && r.queue != nil { // a queue cannot be used from outside its bubble
 		r.log = r.queue.log.String()
+	}
+}
+
+// onCrash writes a line that appears if the consumer ends the process.
+func (r *trial) onCrash(line string) {
+	if r.crash != nil {
+		fmt.Fprintln(r.crash, line)
 	}
 }

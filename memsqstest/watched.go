@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,7 +29,7 @@ type watched struct {
 	late    string    // warnings
 	twice   string
 	loop    string
-	lambda  []string
+	slips   []string // warnings that are printed even without CheckWarnings
 }
 
 type failing = fault.Queue // so that a Queue has no exported fields
@@ -60,6 +61,8 @@ func (q *watched) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs
 	if in.WaitTime != nil {
 		wait = *in.WaitTime
 	}
+	q.checkUnit("a wait time", wait)
+	q.checkUnit("a visibility timeout", *cmp.Or(in.VisibilityTimeout, q.Config().VisibilityTimeout))
 	now := q.log.now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -82,6 +85,36 @@ func (q *watched) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs
 		q.latest[l.key] = l
 	}
 	return msgs, err
+}
+
+// checkUnit warns of a duration that looks like a number of seconds.
+func (q *watched) checkUnit(what string, d time.Duration) {
+	if d > 0 && d <= 12*60*60 {
+		q.warn(fmt.Sprintf("%s is %d nanoseconds; write %[2]d * time.Second", what, d))
+	}
+}
+
+// warn notes a slip that the queue accepts.
+func (q *watched) warn(warning string) {
+	q.log.note("%s", warning)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !slices.Contains(q.slips, warning) {
+		q.slips = append(q.slips, warning)
+	}
+}
+
+func (q *watched) slipWarnings() []string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.slips)
+}
+
+// wasLate reports whether the program has used a receipt handle after its visibility timeout.
+func (q *watched) wasLate() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.late != ""
 }
 
 // latestHandle returns the latest receipt handle of a message, or "" if it is not known.
@@ -117,6 +150,10 @@ func (q *watched) used(receiptHandle string) {
 
 // extended is called when the program has changed a visibility timeout.
 func (q *watched) extended(receiptHandle string, timeout time.Duration) {
+	q.checkUnit("a visibility timeout", timeout)
+	if timeout == 12*time.Hour {
+		q.warn("a visibility timeout is changed to the full 12 hours; they count from the receive, so SQS refuses that as soon as time has passed; ask for less")
+	}
 	now := q.log.now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -174,6 +211,8 @@ func (q *watched) ChangeVisibilityBatch(ctx context.Context, changes []memsqs.Vi
 //   - Two receivers have handled a message, or a FIFO group, at the same time.
 //   - It receives in a loop without a wait time, or repeats a fruitless call without a pause.
 //   - A Lambda handler has reported failures in a way that AWS does not accept.
+//   - A timeout is a few nanoseconds, or is changed to the full 12 hours.
+//   - The name of a standard queue ends with ".fifo".
 //   - All messages of a FIFO queue have the same group, so they are handled one by one.
 //   - The dead-letter queue has a shorter retention than the queue. Dead letters can be gone before anyone sees them.
 //   - You have planned a failure with [Queue.Fail], but the program has never made such a call.
@@ -202,7 +241,7 @@ func (q *Queue) warnings() []string {
 			all = append(all, w)
 		}
 	}
-	all = append(all, q.lambda...)
+	all = append(all, q.slips...)
 	q.mu.Unlock()
 
 	if n, group := q.log.onlyGroup(); n >= 10 && q.FIFO() {

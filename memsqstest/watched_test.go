@@ -43,6 +43,26 @@ func TestCheckWarnings(t *testing.T) {
 			require.Error(t, q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{{ReceiptHandle: m.ReceiptHandle}}))
 			return q
 		},
+		"a.fifo is a standard queue": func(t testing.TB) *memsqstest.Queue {
+			return memsqstest.NewQueue(t, memsqs.Config{Name: "a.fifo"})
+		},
+		"is 30 nanoseconds": func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Receive(t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(time.Duration(30))})
+			return q
+		},
+		"write 60 * time.Second": func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Put("a")
+			require.NoError(t, q.ChangeVisibility(t.Context(), receive(t, q)[0].ReceiptHandle, 60))
+			return q
+		},
+		"the full 12 hours": func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Put("a")
+			require.NoError(t, q.ChangeVisibility(t.Context(), receive(t, q)[0].ReceiptHandle, 12*time.Hour))
+			return q
+		},
 		"20 receives in a row had no messages and no wait time": func(t testing.TB) *memsqstest.Queue {
 			q := memsqstest.NewQueue(t, memsqs.Config{})
 			for range 20 {

@@ -9,6 +9,7 @@
 package awssqstest
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -39,7 +40,16 @@ func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client
 // fail on demand. If a queue has no valid name, ClientOf ends the test.
 func ClientOf(t testing.TB, queues ...memsqs.AnyQueue) *sqs.Client {
 	t.Helper()
-	return NewClient(memsqstest.HTTPClient(t, queues...).Transport.(*sqshttp.Server))
+	client := memsqstest.HTTPClient(t, queues...)
+	return NewClient(client.Transport.(*sqshttp.Server), func(o *sqs.Options) { o.HTTPClient = transportOf{client} })
+}
+
+// transportOf calls the current transport of a client, which memsqstest.CheckConsumer replaces in
+// each scenario. Unlike the client, it does not wrap errors.
+type transportOf struct{ client *http.Client }
+
+func (t transportOf) Do(r *http.Request) (*http.Response, error) {
+	return t.client.Transport.RoundTrip(r)
 }
 
 // Config returns a configuration for code that makes its own clients from an [aws.Config]. Clients

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
@@ -20,7 +20,7 @@ import (
 // This file has tests to copy, for scenarios of your own.
 
 func TestFirstMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
 		client := awssqstest.ClientOf(t, q) // a real *sqs.Client
 		go runProgram(t.Context(), client)  // your program
@@ -70,7 +70,7 @@ func start(t *testing.T, q *memsqstest.Queue, handle func(context.Context, strin
 
 // A message that can never be handled goes to the dead-letter queue.
 func TestPoisonMessage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		dead := memsqstest.NewQueue(t, memsqs.Config{Name: "dead"})
 		q := memsqstest.NewQueue(t, memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: 3})
 		start(t, q, func(ctx context.Context, body string) error { return errors.New("no such customer") })
@@ -84,7 +84,7 @@ func TestPoisonMessage(t *testing.T) {
 
 // While a handler runs, no other worker gets its message.
 func TestSlowHandler(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		start(t, q, func(ctx context.Context, body string) error {
 			time.Sleep(2 * time.Minute)
@@ -100,7 +100,7 @@ func TestSlowHandler(t *testing.T) {
 
 // The worker tries again when SQS is busy.
 func TestThrottledCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		q.Fail(2, "ReceiveMessage", memsqstest.Code("RequestThrottled"))
 		q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError")) // or an entry of DeleteMessageBatch
@@ -115,7 +115,7 @@ func TestThrottledCall(t *testing.T) {
 
 // A call can take effect although it fails.
 func TestLostAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		q.Fail(1, "ReceiveMessage", memsqstest.LostAnswer)
 		q.Fail(1, "DeleteMessage", memsqstest.LostAnswer)
@@ -134,7 +134,7 @@ func TestLostAnswer(t *testing.T) {
 
 // A standard queue can deliver a message twice, even after it has been deleted.
 func TestDuplicateDelivery(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
 		handled := make(chan string, 10)
@@ -152,7 +152,7 @@ func TestDuplicateDelivery(t *testing.T) {
 
 // A worker that stops loses no messages.
 func TestStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		handled := make(chan string, 100)
 		handle := func(ctx context.Context, body string) error {
@@ -180,7 +180,7 @@ func TestStop(t *testing.T) {
 
 // After an outage, the worker goes on.
 func TestOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
 		start(t, q, func(ctx context.Context, body string) error { return nil })
 		repair := q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
@@ -193,7 +193,7 @@ func TestOutage(t *testing.T) {
 
 // In a FIFO queue, a slow message holds back only its own group.
 func TestSlowGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewFIFOQueue(t, memsqs.Config{})
 		handled := make(chan string, 10)
 		q.PutGroup("customer-1", "slow")
@@ -213,7 +213,7 @@ func TestSlowGroup(t *testing.T) {
 
 // In a FIFO queue, the messages of a group are handled in order, even after a failure.
 func TestGroupOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewFIFOQueue(t, memsqs.Config{})
 		handled := make(chan string, 10)
 		attempts := 0
@@ -233,7 +233,7 @@ func TestGroupOrder(t *testing.T) {
 
 // A program tries again when it cannot create its queue.
 func TestCreateQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		server := sqshttp.NewServer(sqshttp.Options{})
 		server.Fail(2, "CreateQueue", &types.RequestThrottled{})
 		go runProgram(t.Context(), awssqstest.NewClient(server))
@@ -256,8 +256,12 @@ func TestEndlessProgram(t *testing.T) {
 
 // The worker handles each message once, with all failures that SQS can have.
 func TestThousandSeeds(t *testing.T) {
-	for seed := range uint64(1000) {
-		synctest.Test(t, func(t *testing.T) {
+	seeds := uint64(1000)
+	if os.Getenv("MEMSQS_CI") == "" || testing.Short() {
+		seeds = 50
+	}
+	for seed := range seeds {
+		memsqstest.Test(t, func(t *testing.T) {
 			q := memsqstest.NewQueue(t, memsqs.Config{})
 			q.FailRandomly(seed, 0.2, "", memsqstest.Any)
 			handled := make(chan string, 100)

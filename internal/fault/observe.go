@@ -23,6 +23,7 @@ type Call struct {
 	Error     string // empty if the call has succeeded
 	Invalid   string // the error of the call or of one of its entries, if the input is at fault
 	Fruitless string // why the call has achieved nothing, or empty
+	OnDemand  bool   // the error is a Code
 	Slowed    bool   // it is a part of a busy loop
 }
 
@@ -128,6 +129,7 @@ func (q *Queue) observe(ctx context.Context, operation, receiptHandle string, ca
 		c.Fruitless = ""
 		if ctx.Err() == nil {
 			c.Error, c.Invalid = err.Error(), invalid(err)
+			_, c.OnDemand = errors.AsType[Code](err)
 		}
 		if wasDone || ctx.Err() == nil && time.Since(start) < time.Second {
 			c.Fruitless = err.Error()

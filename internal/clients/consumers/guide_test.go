@@ -7,7 +7,6 @@ import (
 	"os"
 	"regexp"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -36,13 +35,13 @@ func TestGuideHasThisCode(t *testing.T) {
 }
 
 func TestConsumer(t *testing.T) {
-	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{}, func(ctx context.Context, env *memsqstest.Env) error {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
 		return work(ctx, awssqstest.ClientOf(t, env.Queue), env.QueueURL, env.Handle)
 	})
 }
 
 func TestFailedDelete(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
 		q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))
 		go work(t.Context(), awssqstest.ClientOf(t, q), "orders", ship)
@@ -62,7 +61,25 @@ func TestProgram(t *testing.T) {
 }
 
 func TestLambda(t *testing.T) {
-	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{}, func(ctx context.Context, env *memsqstest.Env) error {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
 		return env.Queue.RunLambda(ctx, newHandler(env.Handle), memsqstest.LambdaOptions{ReportBatchItemFailures: true})
+	})
+}
+
+func TestProducer(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
+		q.Fail(1, "SendMessage", memsqstest.Code("InternalError")) // also an entry of a batch
+		err := publish(t.Context(), awssqstest.ClientOf(t, q), "orders", "order 1", "order 2")
+		if err == nil && q.Count("order 1", memsqs.EventSent) == 0 {
+			t.Error("publish has succeeded, but order 1 is lost")
+		}
+	})
+}
+
+func TestPipeline(t *testing.T) {
+	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
+		client := awssqstest.ClientOf(t, env.Queue, env.OutputQueue)
+		return forward(ctx, client, env.QueueURL, env.OutputQueueURL, env.Handle)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -154,6 +155,97 @@ func TestHourOfBusyLoop(t *testing.T) {
 					require.Less(t, calls, 2200)
 				}
 			})
+		})
+	}
+}
+
+func publish(ctx context.Context, client *sqs.Client, url string, bodies ...string) error {
+	for _, body := range bodies {
+		if _, err := client.SendMessage(ctx, &sqs.SendMessageInput{QueueUrl: &url, MessageBody: &body}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func forward(ctx context.Context, client *sqs.Client, from, to string, handle handler) error {
+	return work(ctx, client, from, func(ctx context.Context, body string) error {
+		if err := handle(ctx, body); err != nil {
+			return err
+		}
+		return publish(ctx, client, to, body)
+	})
+}
+
+// quick leaves out the scenarios that take longest in real time.
+var quick = []string{"poison message", "twenty failures", "throttled call", "lost answer", "outage", "message during stop", "quick restart", "idle"}
+
+func TestClientBuiltOnce(t *testing.T) {
+	for name, build := range map[string]func(*memsqstest.Env) *sqs.Client{
+		"ClientOf": func(env *memsqstest.Env) *sqs.Client { return awssqstest.ClientOf(t, env.Queue) },
+		"Config":   func(env *memsqstest.Env) *sqs.Client { return sqs.NewFromConfig(awssqstest.Config(t, env.Queue)) },
+		"HTTPClient": func(env *memsqstest.Env) *sqs.Client {
+			return sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) { o.HTTPClient = env.HTTPClient })
+		},
+		"Loopback": func(env *memsqstest.Env) *sqs.Client {
+			return sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) { o.HTTPClient, o.BaseEndpoint = new(http.Client), &env.Endpoint })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var client *sqs.Client
+			opts := memsqstest.ConsumerOptions{RequireHandle: true, Loopback: name == "Loopback", Seeds: -1, Skip: quick}
+			memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
+				if client == nil {
+					client = build(env)
+				}
+				return work(ctx, client, env.QueueURL, env.Handle)
+			})
+		})
+	}
+}
+
+// The consumer of one scenario does not spoil the next ones.
+func TestNeverStops(t *testing.T) {
+	for _, wait := range []int32{20, 0} {
+		t.Run("", func(t *testing.T) {
+			opts := memsqstest.ConsumerOptions{RequireHandle: true, Loopback: true, Seeds: -1, Skip: append([]string{"stop"}, quick...)}
+			memsqstest.CheckConsumer(t, opts, func(_ context.Context, env *memsqstest.Env) error {
+				client := sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) { o.HTTPClient, o.BaseEndpoint = new(http.Client), &env.Endpoint })
+				go func() {
+					for ctx := t.Context(); ctx.Err() == nil; time.Sleep(120 * time.Millisecond) {
+						out, err := client.ReceiveMessage(ctx, &sqs.ReceiveMessageInput{QueueUrl: &env.QueueURL, MaxNumberOfMessages: 10, WaitTimeSeconds: wait})
+						if err != nil {
+							continue
+						}
+						for _, m := range out.Messages {
+							if env.Handle(ctx, *m.Body) == nil {
+								client.DeleteMessage(ctx, &sqs.DeleteMessageInput{QueueUrl: &env.QueueURL, ReceiptHandle: m.ReceiptHandle})
+							}
+						}
+					}
+				}()
+				return nil
+			})
+		})
+	}
+}
+
+func TestCreatesItsQueue(t *testing.T) {
+	redrive := `{"deadLetterTargetArn": "arn:aws:sqs:us-east-1:000000000000:failed", "maxReceiveCount": 2}`
+	attributes := map[string]string{"VisibilityTimeout": "60", "MessageRetentionPeriod": "3600", "RedrivePolicy": redrive}
+	for _, sets := range []bool{false, true} {
+		memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
+			client := awssqstest.ClientOf(t, env.Queue)
+			_, err := client.CreateQueue(ctx, &sqs.CreateQueueInput{QueueName: new("failed")})
+			require.NoError(t, err)
+			created, err := client.CreateQueue(ctx, &sqs.CreateQueueInput{QueueName: &env.QueueName, Attributes: attributes})
+			require.NoError(t, err)
+			require.Equal(t, time.Minute, *env.Queue.Config().VisibilityTimeout)
+			if sets {
+				_, err = client.SetQueueAttributes(ctx, &sqs.SetQueueAttributesInput{QueueUrl: created.QueueUrl, Attributes: attributes})
+				require.NoError(t, err)
+			}
+			return work(ctx, client, *created.QueueUrl, env.Handle)
 		})
 	}
 }
