@@ -36,8 +36,8 @@ func QueueOf(ctx context.Context) Description {
 
 // collect stops the times of the handler while the message waits in a Batch. The result is closed
 // when the message cannot wait any longer. The state must not be locked.
-func (a *attempt) collect() <-chan struct{} {
-	a.lease.collect(a.loop.lock())
+func (a *attempt) collect(wait time.Duration) <-chan struct{} {
+	a.lease.collect(a.loop.lock(), wait)
 	defer a.loop.unlock()
 	if a.lease.state == collecting && a.timeout != nil {
 		a.timeout.pause()

@@ -224,3 +224,24 @@ func TestStopInterruptsEveryBatch(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 	})
 }
+
+func TestBatchDoesNotWaitForMessagesBehindItsOwn(t *testing.T) {
+	for _, latency := range []time.Duration{0, 10 * time.Millisecond} {
+		for _, groups := range []int{1, 3} {
+			synctest.Test(t, func(t *testing.T) {
+				var q pubsub.Receiver = newBacklog(t, true, groups, 20*groups)
+				if latency > 0 {
+					q = &distant{q, latency, latency}
+				}
+				var sizes []int
+				began := time.Now()
+				runFor(t, &pubsub.Consumer{Queue: q, Handler: pubsub.Batch(10, 5*time.Second, func(_ context.Context, msgs []memsqs.Message) error {
+					require.GreaterOrEqual(t, time.Since(began), 5*time.Second, "new messages wait for other groups")
+					sizes = append(sizes, len(msgs))
+					return nil
+				})}, 5100*time.Millisecond+300*latency)
+				require.Equal(t, slices.Repeat([]int{groups}, 20), sizes)
+			})
+		}
+	}
+}

@@ -52,22 +52,25 @@ type caller struct {
 
 	task func() // next; a method value would allocate for each call
 
-	running  int // calls under way
-	starting int // those of them that have not taken their messages yet
-	retry    retry
+	running      int // calls under way
+	starting     int // those of them that have not taken their messages yet
+	retry        retry
+	began, ended instant // of the latest call
 }
 
 func (c *caller) init(q *source, l *line, size int, call func(line, instant) error) {
 	*c = caller{queue: q, line: l, size: size, call: call, task: c.next}
 }
 
-func (c *caller) advance(now instant) instant {
+// advance starts calls. Until fillBy, it starts only full ones.
+func (c *caller) advance(now, fillBy instant) instant {
 	for {
-		// A message does not wait until a call is full. But while one call is under way, only full
-		// calls are added.
+		// While one call is under way, only full calls are added.
 		switch n := len(*c.line) - c.starting*c.size; {
 		case n <= 0, c.running > 0 && (n < c.size || c.retry.failures > 0 || c.running >= c.queue.maxCalls):
 			return 0
+		case n < c.size && now < fillBy:
+			return fillBy
 		case now < c.retry.until:
 			// New messages and a stop can shorten the pause.
 			c.retry.hurry(earliest((*c.line)[len(*c.line)-1].deadline, c.queue.stop.deadline))
@@ -103,6 +106,7 @@ func (c *caller) next() {
 		}
 	}
 	c.running--
+	c.began, c.ended = began, q.loop.now
 	q.loop.unlock()
 }
 

@@ -45,8 +45,16 @@ type Consumer struct {
 	Handler func(ctx context.Context, m memsqs.Message) error
 
 	// Concurrency is how many handlers run at the same time. Zero means 10. The Consumer
-	// receives a message only when a handler is free for it.
+	// receives a message only when a handler is free for it, unless Prefetch is set.
 	Concurrency int
+
+	// Prefetch is how many messages of a distant queue can wait for a handler. It saves time and
+	// calls if handlers are quick: try twice the Concurrency, and at least 20. The Consumer takes no
+	// more than its handlers usually start in a second. Prefetch has no effect on a queue in process.
+	//
+	// A waiting message has used up a receive, so a stop still passes it to a handler. Handlers
+	// that start after the Grace share their second.
+	Prefetch int
 
 	// Rate is the highest number of messages to handle in a time, for example in a second. The zero
 	// Rate is no limit.
@@ -165,6 +173,8 @@ func (c *Consumer) check(ctx context.Context) error {
 		return refuse(memsqs.ErrMissingParameter, "the Consumer has no Handler")
 	case c.Concurrency < 0:
 		return refuse(bad, "Concurrency is %d; it must be positive, or 0 for 10", c.Concurrency)
+	case c.Prefetch < 0:
+		return refuse(bad, "Prefetch is %d; it must be positive, or 0", c.Prefetch)
 	case c.Rate.Messages < 0 || c.Rate.Per < 0:
 		return refuse(bad, "Rate is %+v; both fields must be positive, or 0", c.Rate)
 	case c.VisibilityTimeout != 0 && c.VisibilityTimeout < time.Second || c.VisibilityTimeout > maxVisibility:

@@ -365,6 +365,7 @@ func TestFieldsOutOfRangeAreRefused(t *testing.T) {
 		"HandlerTimeout is -1ns":                 {Queue: q, Handler: h, HandlerTimeout: -1},
 		"MaxReceiveCount is -1":                  {Queue: q, Handler: h, DeadLetterQueue: q, MaxReceiveCount: -1},
 		"MaxReceiveCount is 3, but there is no ": {Queue: q, Handler: h, MaxReceiveCount: 3},
+		"Prefetch is -1":                         {Queue: q, Handler: h, Prefetch: -1},
 		"MaxCalls is -1":                         {Queue: q, Handler: h, MaxCalls: -1},
 	} {
 		err := c.Run(t.Context())

@@ -25,8 +25,8 @@
 //
 //  1. A message is deleted only if its handler has succeeded for that very message, or if it is
 //     safe in a dead-letter queue. One message's error never decides about another.
-//  2. Collecting, a pause, the Rate and a stop never make a dead letter of a message that no
-//     handler has tried. The Consumer passes each message that it receives to a handler.
+//  2. Collecting, a pause, the Rate, Prefetch and a stop never make a dead letter of a message
+//     that no handler has tried. The Consumer passes each message that it receives to a handler.
 //  3. No message leaves silently. When its last attempt fails or is interrupted, the dead letter
 //     has a reason, and the hook DeadLettered is called. An attempt is also the last one if the
 //     message would expire before the next. Without a dead-letter queue, the Consumer then logs an
@@ -55,7 +55,7 @@
 //   - A message with ten attributes, or of the largest size, has no room for a reason. The hook and
 //     the log still have the error.
 //   - A handler that never returns blocks its message and its FIFO group. The blocked message then
-//     uses up a receive every 12 hours.
+//     uses up a receive every 12 hours. So do prefetched messages if no handler returns.
 //   - A message can expire while it waits in the queue, for example behind its FIFO group or during
 //     a pause. Watch the age of the oldest message.
 //
@@ -90,7 +90,9 @@
 //   - A standard queue can deliver a message twice, even when everything works.
 //   - SQS counts in whole seconds. Shorter times are rounded up, for example those of a [Backoff].
 //   - Calls cost money. A Consumer uses few: when it is busy, a call to a standard queue has up to
-//     ten messages. From a FIFO queue, it receives one message per call.
+//     ten messages, and a delete waits up to a second for others. Prefetch fills the receives, too.
+//   - From a FIFO queue, a Consumer receives one message per call. A larger call would take the
+//     messages behind a failing one, and use up their attempts.
 //   - The HTTP client of the AWS SDK keeps only 10 connections. If a Consumer needs more calls at the
 //     same time, it opens new connections all the time. For 50 handlers or more, increase
 //     MaxIdleConnsPerHost of the HTTP client, or reduce MaxCalls.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -21,11 +22,13 @@ type handlers struct {
 	leases   *leases
 	handler  func(context.Context, memsqs.Message) error
 	most     int
+	prefetch int
 	rate     Rate
 	throttle *throttle
 	owners   map[string]*lease // whose handlers run, in all runs, by lease.key
 
 	busy    int
+	ahead   int           // how many messages can wait for a handler
 	claimed int           // the run's part of throttle.claimed
 	typical time.Duration // how long handlers take
 	warnAge time.Duration // warn of a handler that has run for so long
@@ -33,7 +36,7 @@ type handlers struct {
 }
 
 // free returns how many more messages the handlers can take.
-func (h *handlers) free() int { return h.most - h.busy - h.leases.count[waiting] }
+func (h *handlers) free() int { return h.most + h.ahead - h.busy - h.leases.count[waiting] }
 
 // claim keeps other runs from using the Rate for the waiting messages and for those asked for.
 func (h *handlers) claim(asked int) {
@@ -103,7 +106,7 @@ func (h *handlers) handle(l *lease) {
 		now := h.loop.lock()
 		defer h.loop.unlock()
 		h.busy--
-		h.typical += (now.sub(l.began) - h.typical) / 16
+		h.measure(now.sub(l.began))
 		delete(h.owners, l.key())
 		l.finish(f, now)
 	}()
@@ -152,6 +155,16 @@ func unwrappable(err error) (safe error) {
 	}()
 	_ = errors.Is(err, errExit) // visits all errors in err
 	return err
+}
+
+// measure notes how long a handler has taken.
+func (h *handlers) measure(took time.Duration) {
+	h.typical += (took - h.typical) / 16
+	if stop := h.leases.stop; h.prefetch > 0 && !stop.begun {
+		perSecond := float64(h.most) / max(h.typical, took, time.Millisecond).Seconds()
+		h.ahead = min(h.prefetch, int(min(perSecond, 1e5)), math.MaxInt-h.most)
+		stop.expect(1 + (h.ahead-1)/h.most)
+	}
 }
 
 // watch warns of a handler that runs far longer than others, less and less often.

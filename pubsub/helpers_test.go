@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,14 @@ import (
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	m.Run()
+}
+
+// trials returns the size of a long test.
+func trials(small, full int) int {
+	if os.Getenv("MEMSQS_CI") == "" || testing.Short() {
+		return small
+	}
+	return full
 }
 
 var errThrottled = errors.New("throttled")

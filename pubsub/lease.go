@@ -35,6 +35,7 @@ type lease struct {
 	cancel context.CancelCauseFunc
 
 	received instant
+	age      time.Duration // of the message, at received
 	deadline instant
 	limit    instant       // the latest possible deadline
 	length   time.Duration // the visibility timeout of the receive or the latest renewal
@@ -46,6 +47,7 @@ type lease struct {
 	timeLeft  time.Duration // of the HandlerTimeout, at began
 	lateEnd   instant       // replaces the end of the Grace if the handler began after it
 	hurried   chan struct{} // closed when the lease is urgent; nil until a Batch needs it
+	ripeAt    instant       // while collecting: when the message is as old as the wait of its Batch
 	owner     *lease        // while blocked: whose handler still runs
 
 	due   instant // of the next event
@@ -102,6 +104,7 @@ type leases struct {
 	count    [over + 1]int // by state
 	due      instant       // no event is earlier
 	lastEnd  instant       // of an attempt
+	deleteBy instant       // how long the deletes can wait for a full call
 	stopping bool          // the events allow for the stop
 
 	ready, deletes, changes, deadLetters line
@@ -119,8 +122,8 @@ type question struct {
 
 // newLease returns the lease of a message that is hidden for the time left, out of length. Earlier
 // tries of its receive have spent some of its 12 hours. The state need not be locked.
-func (s *leases) newLease(m *memsqs.Message, now instant, length, left, spent time.Duration) *lease {
-	l := &lease{Message: m, set: s, received: now, length: length, deadline: now.add(left), timeLeft: s.timeout}
+func (s *leases) newLease(m *memsqs.Message, now instant, age, length, left, spent time.Duration) *lease {
+	l := &lease{Message: m, set: s, received: now, age: age, length: length, deadline: now.add(left), timeLeft: s.timeout}
 	l.limit = l.deadline.add(s.longest - length - spent)
 	l.ctx, l.cancel = context.WithCancelCause(s.report.ctx)
 	return l
@@ -136,6 +139,21 @@ func (s *leases) add(l *lease) {
 
 // callTime returns how long a call can take, so that a lease leaves time for a second try.
 func (s *leases) callTime() time.Duration { return min(max(s.length/3, minCallTime), maxCallTime) }
+
+// hurryRipe ends the collecting of old messages, and returns when the next one is old enough.
+func (s *leases) hurryRipe(now instant) (next instant) {
+	for _, l := range s.list {
+		switch {
+		case l.state != collecting || l.urgent:
+		case now < l.ripeAt:
+			next = earliest(next, l.ripeAt)
+		default:
+			l.event = hurry
+			l.fire(now)
+		}
+	}
+	return next
+}
 
 func (s *leases) loseAll(why error, now instant) {
 	for len(s.list) > 0 {
@@ -289,6 +307,10 @@ func (l *lease) enter(next state) {
 	s.count[next]++
 	switch l.state, l.settling = next, next == deleting; next {
 	case deleting:
+		if len(s.deletes) == 0 {
+			s.deleteBy = s.lastEnd.add(time.Second)
+		}
+		s.deleteBy = min(s.deleteBy, l.deadline.add(-l.length*2/3)) // waiting must not cost a renewal
 		s.deletes = append(s.deletes, l)
 	case deadLettering:
 		s.deadLetters = append(s.deadLetters, l)
@@ -327,13 +349,13 @@ func (l *lease) start(now instant) {
 		l.timeoutAt = now.add(l.timeLeft)
 	}
 	if stop := l.set.stop; stop.begun && now >= stop.graceEnd && l.lateEnd == 0 {
-		l.lateEnd = now.add(lateGrace)
+		l.lateEnd = now.add(lateGrace / time.Duration(1+stop.rounds))
 	}
 	l.enter(handling)
 }
 
 // collect stops the times of the handler while the message waits in a Batch, if it can wait.
-func (l *lease) collect(now instant) {
+func (l *lease) collect(now instant, wait time.Duration) {
 	if l.hurried == nil {
 		if l.hurried = make(chan struct{}); l.urgent {
 			close(l.hurried)
@@ -341,6 +363,7 @@ func (l *lease) collect(now instant) {
 	}
 	if !l.urgent && !l.overdue && l.state == handling && l.ctx.Err() == nil {
 		l.timeLeft -= now.sub(l.began)
+		l.ripeAt = l.received.add(max(wait, 0) - l.age)
 		l.enter(collecting)
 	}
 }

@@ -113,8 +113,8 @@ func (p *policy) outlook(l *lease) *outlook {
 		}
 	} else if restarted := l.DeadLetterSource != "" && l.SequenceNumber != ""; !restarted && !l.SentAt.IsZero() { // rule 15.6
 		// A message that seems to have come after its retention shows that the clocks differ.
-		if age := time.Since(l.SentAt); s.Retention > 0 && age-now.sub(l.received) < s.Retention+time.Minute {
-			o.expires = now.add(s.Retention - age)
+		if s.Retention > 0 && l.age < s.Retention+time.Minute {
+			o.expires = now.add(s.Retention - time.Since(l.SentAt))
 		}
 	}
 	// The queue applies its own policy in any case, but gives no reason.

@@ -11,7 +11,7 @@ import (
 )
 
 // A receiver decides when to receive, and how much. Each receive of a message counts towards its
-// MaxReceiveCount. So the receiver asks only for messages that handlers can take at once, and does
+// MaxReceiveCount. So the receiver asks only for messages that handlers can take soon, and does
 // not leave a receive that the queue may still answer, except at a stop.
 type receiver struct {
 	queue    *source
@@ -33,6 +33,8 @@ type receiver struct {
 	unanswered []*receiveCall // failed calls to a FIFO queue, to be repeated
 	asked      int            // messages that running and unanswered calls ask for
 	lastBegan  instant
+	lastGot    instant       // when a receive last returned messages
+	trip       time.Duration // of that receive, while a distant standard queue has a backlog; or zero
 	retry      retry
 	refused    bool // the queue has refused the latest new attempt id
 }
@@ -152,9 +154,14 @@ func (v *receiver) room(now instant) (n int, more instant) {
 	switch {
 	case n <= 0, v.drain.nothingLeft(),
 		v.running > 0 && (n < v.size || v.running >= v.most),
-		len(v.leases.deletes) > h.most, // do not receive what cannot be deleted
+		len(v.leases.deletes) > h.most+h.ahead, // do not receive what cannot be deleted
 		v.leases.count[failed]+len(v.leases.deadLetters) > maxUnsettled:
 		return 0, 0
+	case n == v.size || v.leases.lastEnd == 0: // nothing to wait for, or nothing known of the handlers
+	case h.ahead > 0 && h.free() < h.ahead: // the handlers have work until a fuller call is possible
+		return 0, 0
+	case n < h.most && h.typical < v.trip/3 && now < v.lastGot.add(v.trip/2): // they will soon make room
+		return 0, v.lastGot.add(v.trip / 2)
 	}
 	allowed, more := h.throttle.allowance(h.rate, now)
 	allowed -= h.throttle.claimed
@@ -185,12 +192,13 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 	defer v.queue.loop.unlock()
 	v.running--
 	v.asked -= c.most
+	v.trip = 0
 	switch {
 	case v.queue.stop.finished:
 		return nil
 	case len(got) > 0:
 		v.retry, v.refused = retry{}, false
-		v.adapt(c, got[0])
+		v.adapt(c, got[0], len(got) == c.most)
 	case c.ctx.Err() != nil, c.poll.Err() != nil && err == nil:
 	case err != nil:
 		v.most = 1
@@ -211,10 +219,13 @@ func (v *receiver) receive(c *receiveCall) *receiveCall {
 }
 
 // adapt chooses the size and the number of receives, after one has returned the message l.
-func (v *receiver) adapt(c *receiveCall, l *lease) {
-	slow := l.received.sub(c.began) > quick
+func (v *receiver) adapt(c *receiveCall, l *lease, full bool) {
+	slow, fifo := l.received.sub(c.began) > quick, v.queue.FIFO || l.SequenceNumber != ""
+	if v.lastGot = l.received; slow && full && !c.waited && !fifo && v.queue.Local == nil {
+		v.trip = min(l.received.sub(c.began), 200*time.Millisecond)
+	}
 	v.size = v.maxSize
-	if (v.queue.FIFO || l.SequenceNumber != "") && (slow || !v.queue.direct) {
+	if fifo && (slow || !v.queue.direct) {
 		v.size = 1 // so that several receives can be under way
 	}
 	switch { // more receives at the same time help if this one took long, but did not wait
@@ -287,7 +298,7 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 		for i := range msgs {
 			// The lease began during the receive. InvisibleUntil says when, unless wall is wrong.
 			left := min(max(msgs[i].InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
-			all = append(all, v.leases.newLease(&msgs[i], now, c.timeout, left, min(c.began.sub(c.first), attemptMemory)))
+			all = append(all, v.leases.newLease(&msgs[i], now, max(0, wall.Sub(msgs[i].SentAt)), c.timeout, left, min(c.began.sub(c.first), attemptMemory)))
 		}
 		if len(msgs) < in.MaxMessages || len(all) >= c.most || now.sub(c.began) > quick {
 			return all, nil

@@ -3,6 +3,7 @@ package pubsub_test
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -193,5 +194,55 @@ func TestPauseAndStopLetAReceiveReachASlowDisk(t *testing.T) {
 			}
 		}
 		require.EqualValues(t, 4, q.Stats().Received)
+	})
+}
+
+func TestPrefetchTakesOnlyWhatHandlersStartSoon(t *testing.T) {
+	for name, tt := range map[string]struct {
+		prefetch, waiting int
+		work              time.Duration
+		inProcess         bool
+	}{
+		"quick handlers": {5, 5, time.Millisecond, false},
+		"no limit":       {math.MaxInt, 20, 50 * time.Millisecond, false},
+		"slow handlers":  {20, 0, time.Minute, false},
+		"in process":     {20, 0, time.Millisecond, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newQueue(t, memsqs.Config{})
+				send(t, q, numbered(100)...)
+				most := 0
+				c := &pubsub.Consumer{Queue: q, Concurrency: 1, Prefetch: tt.prefetch, Handler: func(context.Context, memsqs.Message) error {
+					time.Sleep(tt.work)
+					most = max(most, q.Stats().InFlight-1)
+					return nil
+				}}
+				if !tt.inProcess {
+					c.Queue = &tap{Receiver: q}
+				}
+				runFor(t, c, 30*tt.work)
+				require.Equal(t, tt.waiting, most)
+				require.Equal(t, q.Stats().Received, q.Stats().Deleted, "the stop leaves none behind")
+			})
+		})
+	}
+}
+
+func TestStopTriesAllPrefetchedMessagesInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, numbered(100)...)
+		began, tried := time.Now(), 0
+		runFor(t, &pubsub.Consumer{Queue: &tap{Receiver: q}, Concurrency: 1, Prefetch: 50, Handler: func(ctx context.Context, _ memsqs.Message) error {
+			require.NoError(t, ctx.Err())
+			if tried++; tried == 1 {
+				return nil
+			}
+			return hang(ctx)
+		}}, time.Hour)
+		require.Greater(t, tried, 50)
+		require.EqualValues(t, tried, q.Stats().Received)
+		require.LessOrEqual(t, time.Since(began), time.Hour+21*time.Second)
 	})
 }

@@ -69,6 +69,9 @@ func (c *Consumer) newRun(ctx context.Context) *run {
 		timeout: c.HandlerTimeout, longest: longest, length: cmp.Or(c.VisibilityTimeout, min(30*time.Second, longest)),
 	}
 	r.handlers = handlers{loop: &r.loop, leases: &r.leases, throttle: &c.throttle, rate: c.Rate, handler: c.Handler, most: cmp.Or(c.Concurrency, 10)}
+	if q.Local == nil {
+		r.handlers.prefetch = c.Prefetch
+	}
 	r.policy = policy{queue: q, leases: &r.leases, backoff: c.Backoff, target: c.deadLetterQueue(), attempts: c.MaxReceiveCount, warned: &c.warned}
 	r.deletes.init(q, &r.leases.deletes, maxBatchEntries, settler{q, &r.leases}.delete)
 	r.changes.init(q, &r.leases.changes, maxBatchEntries, settler{q, &r.leases}.change)
@@ -142,9 +145,10 @@ func (r *run) advance(now instant) (next instant) {
 	r.stop.advance(r.handlers.busy > 0, r.leases.lastEnd)
 	r.policy.advance(now)
 	next = earliest(next, r.receiver.advance(now))
-	next = earliest(next, r.deletes.advance(now))
-	next = earliest(next, r.changes.advance(now))
-	next = earliest(next, r.deadLetters.advance(now))
+	next = earliest(next, r.deletes.advance(now, r.fillDeletesBy()))
+	next = earliest(next, r.changes.advance(now, 0))
+	next = earliest(next, r.deadLetters.advance(now, 0))
+	next = earliest(next, r.flushStarved(now))
 
 	if end := r.stop.deadline; end == 0 || now < end && (len(r.leases.list) > 0 || r.receiver.asked > 0) {
 		return earliest(next, end)
@@ -155,6 +159,31 @@ func (r *run) advance(now instant) (next instant) {
 		r.stop.cancelCalls()
 	}
 	return next
+}
+
+// fillDeletesBy returns how long deletes wait for a full call. They wait only if calls take time,
+// more deletes are about to come, and neither a FIFO group nor a receive waits for them.
+func (r *run) fillDeletesBy() instant {
+	if h := &r.handlers; r.receiver.trip == 0 || r.stop.begun || h.busy == r.leases.count[collecting] || len(r.leases.deletes) > h.most+h.ahead {
+		return 0
+	}
+	return r.leases.deleteBy
+}
+
+// flushStarved hurries the batches of a FIFO queue whose other messages wait behind the collected
+// ones. The sign is a receive that stays unanswered for twice as long as a delete takes.
+func (r *run) flushStarved(now instant) instant {
+	if s := &r.leases; !s.fifo || s.count[collecting] == 0 || s.count[deleting] > 0 || r.receiver.running == 0 {
+		return 0
+	}
+	patience := 2*r.deletes.ended.sub(r.deletes.began) + time.Millisecond
+	if r.deletes.ended == 0 {
+		patience = answerTime
+	}
+	if at := max(r.receiver.lastBegan, r.receiver.lastGot, r.deletes.ended).add(patience); now < at {
+		return at
+	}
+	return r.leases.hurryRipe(now)
 }
 
 // wait waits for the goroutines of a finished run. It leaves them behind if a queue ignores the

@@ -30,7 +30,7 @@ func TestSpeedOnADistantQueue(t *testing.T) {
 	}{{false, 2600}, {true, 2000}} {
 		for _, before := range []time.Duration{0, 10 * time.Millisecond, 20 * time.Millisecond} {
 			synctest.Test(t, func(t *testing.T) {
-				q := &distant{newBacklog(t, tt.fifo, 200, 15000), before, 20*time.Millisecond - before}
+				q := &distant{newBacklog(t, tt.fifo, 200, trials(6000, 15000)), before, 20*time.Millisecond - before}
 				var handled atomic.Int64
 				stop := start(t, &pubsub.Consumer{Queue: q, Concurrency: 200, Handler: func(context.Context, memsqs.Message) error {
 					time.Sleep(50 * time.Millisecond)
@@ -39,8 +39,8 @@ func TestSpeedOnADistantQueue(t *testing.T) {
 				}})
 				time.Sleep(time.Second)
 				first := handled.Load()
-				time.Sleep(4 * time.Second)
-				require.Greater(t, (handled.Load()-first)/4, tt.want, "FIFO: %t, before: %v", tt.fifo, before)
+				time.Sleep(time.Duration(trials(1, 4)) * time.Second)
+				require.Greater(t, (handled.Load()-first)/int64(trials(1, 4)), tt.want, "FIFO: %t, before: %v", tt.fifo, before)
 				require.NoError(t, stop())
 			})
 		}

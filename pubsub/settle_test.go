@@ -188,3 +188,17 @@ func TestReleaseIsNotRepeatedWhenAnotherReceiverMayHaveTheMessage(t *testing.T) 
 		require.EqualValues(t, 1, q.Stats().Deleted)
 	})
 }
+
+func TestDeleteWaitsAtMostASecondForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, "1h", "2s", "1h", "1h")
+		j := newJournal()
+		runFor(t, &pubsub.Consumer{Queue: &distant{q, 0, time.Second / 4}, Concurrency: 2, Hooks: j.hooks(), Handler: func(_ context.Context, m memsqs.Message) error {
+			d, err := time.ParseDuration(m.Body)
+			time.Sleep(d)
+			return err
+		}}, time.Minute)
+		require.Equal(t, []string{"2.5 handled 2s", "3.75 deleted 2s"}, j.of("handled", "deleted")[:2])
+	})
+}

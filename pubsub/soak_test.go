@@ -25,10 +25,7 @@ import (
 // In the end, every message has been handled and deleted. In a FIFO queue, two messages of a group
 // were never handled at the same time, or out of order.
 func TestSoak(t *testing.T) {
-	groups, perGroup := 1000, 30
-	if testing.Short() {
-		perGroup = 5
-	}
+	groups, perGroup := 1000, trials(5, 30)
 	for _, fifo := range []bool{false, true} {
 		t.Run(map[bool]string{false: "standard", true: "FIFO"}[fifo], func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

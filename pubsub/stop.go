@@ -19,6 +19,7 @@ type stopper struct {
 	calls       context.Context // of all calls to queues; done when the run has finished
 	cancelCalls context.CancelFunc
 
+	rounds   int // how many more handlers can start after each other when the Grace is over
 	begun    bool
 	began    instant
 	graceEnd instant
@@ -33,6 +34,9 @@ func (s *stopper) begin(now instant) {
 		s.begun, s.began, s.graceEnd = true, now, now.add(s.grace)
 	}
 }
+
+// expect notes that some rounds of messages can be waiting for handlers when the stop begins.
+func (s *stopper) expect(rounds int) { s.rounds = max(s.rounds, rounds) }
 
 // advance sets the deadline, which counts from the end of the last attempt.
 func (s *stopper) advance(busy bool, lastEnd instant) {

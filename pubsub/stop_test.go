@@ -82,7 +82,7 @@ func TestStopLosesNoMessage(t *testing.T) {
 				if latency > 0 {
 					c.Queue = &distant{q, latency, latency}
 				}
-				for i := range 1000 {
+				for i := range trials(100, 1000) {
 					for g := range 3 {
 						if fifo {
 							send(t, q, fmt.Sprint("g", g, ":m"))
@@ -97,7 +97,7 @@ func TestStopLosesNoMessage(t *testing.T) {
 				c.Queue = q
 				require.NoError(t, c.Drain(t.Context()))
 				require.Zero(t, dead.Stats().Messages)
-				require.EqualValues(t, 3000, handled.Load())
+				require.EqualValues(t, 3*trials(100, 1000), handled.Load())
 			})
 		}
 	}
