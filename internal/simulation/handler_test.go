@@ -40,6 +40,14 @@ func (l *life) handler() func(context.Context, memsqs.Message) error {
 		defer l.update(m, "leaves", func(d *delivery) { d.exited = l.w.now() })
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+		if l.readsDeadline {
+			before, _ := ctx.Deadline()
+			defer func() {
+				if after, _ := ctx.Deadline(); !after.Equal(before) {
+					l.w.broken(4, "the deadline of m%d has moved by %v", numberOf(m), after.Sub(before))
+				}
+			}()
+		}
 		return next(ctx, m)
 	}
 }
@@ -64,6 +72,10 @@ func (l *life) handle(ctx context.Context, msgs []memsqs.Message) error {
 		return nil
 	}
 
+	if d.oneIn(3) {
+		clear(msgs[0].Attributes["key"].BinaryValue)
+		clear(msgs[0].Attributes)
+	}
 	takes := pick(d, 0, d.upTo(l.length/10), d.upTo(l.length))
 	if !t.obeys {
 		sleep(l.killed, takes)

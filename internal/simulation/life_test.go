@@ -3,6 +3,7 @@ package simulation
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -16,16 +17,18 @@ import (
 
 // settings are those of one life.
 type settings struct {
-	length    time.Duration // until the stop
-	retention time.Duration
-	attempts  int
-	runs      int
-	drain     bool
-	healthy   bool // no new messages, and nothing fails
-	crashes   bool
-	countsLag bool
+	length        time.Duration // until the stop
+	retention     time.Duration
+	attempts      int
+	runs          int
+	drain         bool
+	healthy       bool // no new messages, and nothing fails
+	crashes       bool
+	countsLag     bool
+	fullAfter     time.Duration // when the disk begins to fail, or zero
+	readsDeadline bool          // the middleware around the handler
 
-	concurrency, maxCalls, batchSize               int
+	concurrency, prefetch, maxCalls, batchSize     int
 	visibility, timeout, grace, backoff, batchWait time.Duration
 	rate                                           pubsub.Rate
 }
@@ -74,6 +77,10 @@ func (w *world) drawSettings(before *settings) settings {
 		s.retention, s.attempts = before.retention, before.attempts
 	}
 	s.countsLag = w.kind == sdk && before == nil && s.runs == 1 && d.oneIn(2)
+	s.prefetch, s.readsDeadline = pick(d, 0, 0, 1, 20, 1000), d.oneIn(4)
+	if w.kind == file && w.disk && !s.crashes && d.oneIn(2) {
+		s.fullAfter = d.upTo(s.length)
+	}
 	return s
 }
 
@@ -85,6 +92,7 @@ type life struct {
 	killed   chan struct{} // closed by a crash
 
 	began, stopped, crashed time.Duration
+	failed                  time.Duration // the first sync
 	clockStep               time.Duration // after this life
 	backlog                 []*message    // in the queue when the Consumer starts
 	left                    map[*message]time.Duration
@@ -154,7 +162,7 @@ func (w *world) live(s settings) {
 func (l *life) newConsumer() {
 	c := &pubsub.Consumer{
 		Handler: l.handler(), Hooks: l.hooks(), Logger: slog.New(logRecorder{slog.DiscardHandler, l}),
-		Concurrency: l.concurrency, MaxCalls: l.maxCalls, Rate: l.rate,
+		Concurrency: l.concurrency, Prefetch: l.prefetch, MaxCalls: l.maxCalls, Rate: l.rate,
 		VisibilityTimeout: l.visibility, HandlerTimeout: l.timeout, Grace: l.grace, Backoff: l.backoffAt,
 	}
 	var dead pubsub.Sender
@@ -202,6 +210,8 @@ func (l *life) operate(ctx context.Context, senders *sync.WaitGroup) {
 	time.Sleep(l.began + l.length - w.now())
 }
 
+var attributes = map[string]memsqs.Attribute{"key": {DataType: "Binary", BinaryValue: []byte("k")}}
+
 // send sends some messages in the background, because they may have to wait for room.
 func (l *life) send(ctx context.Context, senders *sync.WaitGroup) {
 	w := l.w
@@ -210,12 +220,12 @@ func (l *life) send(ctx context.Context, senders *sync.WaitGroup) {
 		for i := range in {
 			m := &message{number: len(w.messages), group: fmt.Sprint("g", w.dice.IntN(w.groups))}
 			w.messages = append(w.messages, m)
-			in[i] = memsqs.SendInput{Body: fmt.Sprintf("%0*d", 1+m.number%3*150, m.number), GroupID: m.group}
+			in[i] = memsqs.SendInput{Body: fmt.Sprintf("%0*d", 1+m.number%3*150, m.number), GroupID: m.group, Attributes: attributes}
 		}
 	})
 	p := pubsub.Publisher{Queue: w.queue}
 	senders.Go(func() {
-		if _, err := p.PublishAll(ctx, in); err != nil && ctx.Err() == nil {
+		if _, err := p.PublishAll(ctx, in); err != nil && ctx.Err() == nil && !errors.Is(err, errDisk) {
 			w.broken(8, "PublishAll did not wait for room: %v", err)
 		}
 	})

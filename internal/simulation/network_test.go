@@ -30,6 +30,7 @@ const (
 	hangs   fault = "hangs" // until its context ends
 	deaf    fault = "deaf"  // hangs until the outage ends, whatever its context does
 	lost    fault = "lost"  // takes effect, but has no answer
+	slow    fault = "slow"  // a sync lasts until the outage ends
 )
 
 type span struct{ from, to time.Duration }
@@ -60,13 +61,23 @@ func newNetwork(w *world) *network {
 // plan draws the outages of a life. w.mu must be held.
 func (n *network) plan(l *life) {
 	d := n.w.dice
-	if n.w.kind != sdk && n.w.kind != wrapped || l.healthy {
+	if l.healthy {
 		return
 	}
 	add := func(from, length time.Duration, calls string, f fault) {
 		length = min(max(length, time.Millisecond), l.length+time.Minute)
 		n.outages = append(n.outages, outage{span{from, from + length}, calls, f})
 		n.w.note("outage of %q from %v to %v: %s", calls, from, from+length, f)
+	}
+	if n.w.disk {
+		length := d.upTo(4 * time.Second)
+		if n.w.kind != wrapped { // a call through a wrapper has a time limit
+			length = pick(d, length, d.upTo(l.length))
+		}
+		add(l.began+pick(d, 0, d.moment(l.length), max(0, l.length-length/2)), length, "Sync", slow)
+	}
+	if n.w.kind != sdk && n.w.kind != wrapped {
+		return
 	}
 	// Chance alone seldom makes the longest outage that the first leases must survive.
 	survivable := l.lease() - 3*time.Second - 2*time.Millisecond
@@ -136,7 +147,14 @@ func (n *network) connect(l *life) (pubsub.Receiver, pubsub.Sender) {
 	w := n.w
 	switch w.kind {
 	case wrapped:
-		return wrappedQueue{w.queue, n}, wrappedSender{w.dead, n}
+		q, dead := pubsub.Receiver(wrappedQueue{w.queue, n}), pubsub.Sender(wrappedSender{w.dead, n})
+		if w.unwraps {
+			q = openReceiver{q, w.queue}
+		}
+		if w.deadUnwraps {
+			dead = openSender{dead, w.dead}
+		}
+		return q, dead
 	case sdk:
 		client := w.client(n.retries, func(server *sqshttp.Server, r *http.Request) (resp *http.Response, err error) {
 			operation := strings.TrimPrefix(r.Header.Get("X-Amz-Target"), "AmazonSQS.")
@@ -229,6 +247,20 @@ func (q wrappedQueue) DeleteBatch(ctx context.Context, handles []string) error {
 func (q wrappedQueue) ChangeVisibilityBatch(ctx context.Context, changes []memsqs.VisibilityChange) error {
 	return q.net.call(ctx, "Change", func() error { return q.AnyQueue.ChangeVisibilityBatch(ctx, changes) })
 }
+
+type openReceiver struct {
+	pubsub.Receiver
+	inner pubsub.Sender
+}
+
+func (q openReceiver) Unwrap() pubsub.Sender { return q.inner }
+
+type openSender struct {
+	pubsub.Sender
+	inner pubsub.Sender
+}
+
+func (q openSender) Unwrap() pubsub.Sender { return q.inner }
 
 type fifoSender interface {
 	pubsub.Sender

@@ -59,9 +59,12 @@ func (w *world) disturbed(from, to time.Duration) bool {
 	return w.net.down(from-30*time.Second, to) || w.net.down(from-100*time.Second, to, hangs)
 }
 
-// cutOff reports whether a crash or the poll of a stopped Consumer has taken the message.
+// cutOff reports whether a crash, the disk or the poll of a stopped Consumer has taken the message.
 func (d *delivery) cutOff() bool {
-	w := d.life.w
+	w, last := d.life.w, d.life.graceEnd()+time.Second
+	if d.life.failed != 0 && cmp.Or(d.ended, never) >= d.life.failed || d.arrived == 0 && w.net.down(last, d.taken, slow) {
+		return true
+	}
 	return d.life.crashed != 0 && d.ended == 0 || w.kind == sdk && d.arrived == 0 && slices.ContainsFunc(w.lives, func(l *life) bool {
 		return l.stopped-w.net.latency <= d.taken && d.taken <= l.stopped+21*time.Second ||
 			l.drain && slices.ContainsFunc(l.returns, func(r runResult) bool { return (d.taken - r.at).Abs() <= w.slack() })
@@ -140,6 +143,9 @@ func (w *world) checkDelete(m *message) {
 }
 
 func (w *world) checkDeadLetter(d *delivery) {
+	if failed := d.life.failed; failed != 0 && (d.is("deleted") && d.ended > failed || d.deadLettered > failed || d.arrived > failed) {
+		w.broken(1, "a hook reports a success for %v that is not on disk", d)
+	}
 	expires := d.deadLettered+d.wantBackoff()+time.Second+w.slack() >= d.expires
 	if d.deadLettered != 0 && !d.permanent && d.receives < d.life.attempts && !expires {
 		w.broken(1, "%v became a dead letter without a cause of its own", d)
@@ -188,7 +194,8 @@ func (w *world) checkTried(d *delivery) {
 	coincides := func(d *delivery) bool { return d.entered == end || d.entered+d.life.batchWait == end } // it began just before
 	switch {
 	case d.unlucky(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
-	case t == nil && !d.blocked():
+	case t == nil && (w.queuePolicy || w.consumerPolicy) && d.ended < min(d.earliestLimit(), d.expires-w.slack())-6*time.Second,
+		t == nil && !d.blocked():
 		w.broken(2, "%v used up a receive without a handler", d)
 	case t != nil && t.cause != nil && t.from == t.to && !slices.ContainsFunc(t.deliveries, coincides) && !d.is("lost"):
 		w.broken(2, "the handler of %v had no time: %v", d, t.cause)
@@ -247,6 +254,10 @@ func (w *world) checkContext(d *delivery) {
 	}
 	if t.from > stop || t.from == stop && t.to > stop {
 		stop = t.from + time.Second
+		if share := time.Second / time.Duration(2+(l.prefetch-1)/l.handlers()); w.kind == sdk && l.prefetch > 0 && errors.Is(t.cause, pubsub.ErrStopped) &&
+			(t.to >= t.from+share || slices.ContainsFunc(d.message.deliveries, d.followsLate)) {
+			stop = min(stop, t.to)
+		}
 		for _, o := range w.deliveries() {
 			if d.followsLate(o) && t.cause != nil && t.to == max(t.from, o.try.from+time.Second) {
 				stop = min(stop, t.to)
@@ -285,7 +296,8 @@ func (w *world) checkBatch(d *delivery) {
 		return
 	}
 	due := func(d *delivery) bool {
-		return t.from == d.entered+l.batchWait || d.pressed(t.from)
+		old := t.from+w.slack()+w.clockSteps() >= d.message.sent+l.batchWait
+		return t.from == d.entered+l.batchWait || d.pressed(t.from) || w.fifo && old || l.readsDeadline && l.timeout > 0 && t.from == d.entered+l.timeout
 	}
 	left := func(d *delivery) bool { return d.try == nil && d.entered != 0 && due(d) } // with a lost lease
 	switch size := min(l.batchSize, l.handlers()); {
@@ -299,6 +311,12 @@ func (w *world) checkBatch(d *delivery) {
 
 func (l *life) checkThrottle(own []*delivery) {
 	slices.SortFunc(own, func(a, b *delivery) int { return cmp.Compare(a.entered, b.entered) })
+	for i, d := range own {
+		running := slices.DeleteFunc(slices.Clone(own[:i]), func(o *delivery) bool { return o.exited <= d.entered })
+		if d.exited > d.entered && len(running) >= l.runs*l.handlers() {
+			l.w.broken(6, "%v was handled beyond the Concurrency", d)
+		}
+	}
 	own = slices.DeleteFunc(slices.Clone(own), func(d *delivery) bool { return d.pressed(d.entered) })
 	for i, d := range own {
 		if slices.ContainsFunc(l.pauses, func(p span) bool { return p.from < d.entered && d.entered < p.to }) {
@@ -313,7 +331,7 @@ func (l *life) checkThrottle(own []*delivery) {
 // checkBusy checks that no message waits for nothing. All goroutines must be blocked.
 func (l *life) checkBusy() {
 	w, now := l.w, l.w.now()
-	if w.kind == sdk || len(l.returns) > 0 || w.disturbed(now, now) ||
+	if w.kind == sdk || len(l.returns) > 0 || l.failed != 0 || w.disturbed(now, now) ||
 		slices.ContainsFunc(l.pauses, func(p span) bool { return now < p.to }) {
 		return
 	}
@@ -356,6 +374,7 @@ func (l *life) checkReturns(own []*delivery) {
 		switch {
 		case r.at > end+6*time.Second:
 			w.broken(5, "Run returned %v after its Grace", r.at-end)
+		case l.failed != 0 && errors.Is(r.err, errDisk):
 		case r.err != nil && !(l.drain && errors.Is(r.err, context.Canceled)), !l.drain && r.at < l.stopped:
 			w.broken(5, "Run returned %v at %v", r.err, r.at)
 		case l.drain:

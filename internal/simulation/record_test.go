@@ -110,6 +110,9 @@ func (w *world) Write(c *memsqs.Change) error {
 	}
 	hiddenUntil := now + max(0, c.Message.InvisibleUntil.Sub(c.Time))
 	w.note("m%d#%d of %s: %s in %s, until %v", m.number, c.Message.ReceiveCount, m.group, c.Event, c.Queue, hiddenUntil)
+	if string(c.Message.Attributes["key"].BinaryValue) != "k" && (c.Event == memsqs.EventSent || c.Event == memsqs.EventArrived) {
+		w.broken(1, "m%d has come into %s with the attributes %v", m.number, c.Queue, c.Message.Attributes)
+	}
 	if c.Queue == w.name("dead") {
 		if m.dead == 0 {
 			m.dead, m.reason = now, c.Message.Attributes[pubsub.DeadLetterReason].StringValue

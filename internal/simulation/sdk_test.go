@@ -3,6 +3,9 @@ package simulation
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
+	"github.com/memsqs/memsqs/sqshttp"
 )
 
 // These tests are fixed cases on the simulation's network, with the retries of the SDK.
@@ -104,4 +108,38 @@ func TestDrainWaitsForItsOwnRetryWhileCountsLag(t *testing.T) {
 		require.NoError(t, c.Drain(t.Context()))
 		require.EqualValues(t, 1, q.Stats().Deleted)
 	})
+}
+
+func TestConsumerFollowsTheRedrivePolicyIfItMay(t *testing.T) {
+	for denied, want := range map[string]struct {
+		receives, warnings int
+		reason             string
+	}{"nothing": {2, 0, "no"}, "GetQueueAttributes": {6, 0, ""}, "SendMessage": {6, 1, ""}} {
+		t.Run(denied, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &world{t: t}
+				dead := w.newQueue(memsqs.Config{Name: "dead"})
+				q := w.newQueue(memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 3})
+				client := w.client(false, func(server *sqshttp.Server, r *http.Request) (*http.Response, error) {
+					if r.Header.Get("X-Amz-Target") == "AmazonSQS."+denied {
+						return answer(http.StatusForbidden, `{"__type":"com.amazon.coral.service#AccessDeniedException"}`), nil
+					}
+					return server.Do(r)
+				}, dead, q)
+				put(t, q)
+				put(t, q)
+				var log strings.Builder
+				runFor(t, &pubsub.Consumer{
+					Queue: client("jobs"), Logger: slog.New(slog.NewTextHandler(&log, nil)),
+					Handler: func(context.Context, memsqs.Message) error { return pubsub.Permanent(errors.New("no")) },
+					Hooks:   pubsub.Hooks{QueueError: func(err error, _ time.Duration) { t.Error(err) }},
+				}, time.Minute)
+				require.EqualValues(t, want.receives, q.Stats().Received)
+				require.Equal(t, 2, dead.Stats().Messages)
+				require.Equal(t, want.reason, dead.Peek(1)[0].Attributes[pubsub.DeadLetterReason].StringValue)
+				require.Equal(t, want.warnings, strings.Count(log.String(), "cannot send"))
+				require.NotContains(t, log.String(), "ERROR")
+			})
+		})
+	}
 }

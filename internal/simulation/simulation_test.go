@@ -1,11 +1,13 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,7 +15,7 @@ import (
 )
 
 var (
-	seeds       = flag.Uint64("seeds", 500, "how many seeds to run; a fifth with -short")
+	seeds       = flag.Uint64("seeds", 0, "how many seeds to run; 0 means 100, or 500 with MEMSQS_CI")
 	firstSeed   = flag.Uint64("first", 0, "the first seed")
 	kinds       = flag.String("kinds", "direct,wrapped,SDK,file", "skip seeds with other kinds of queue")
 	printRecord = flag.Bool("record", false, "print the record of a seed that fails")
@@ -25,9 +27,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestSimulation(t *testing.T) {
-	n := *seeds
-	if testing.Short() {
-		n = (n + 4) / 5
+	n := cmp.Or(*seeds, 100)
+	if os.Getenv("MEMSQS_CI") != "" && !testing.Short() {
+		n = cmp.Or(*seeds, 500)
 	}
 	for seed := *firstSeed; seed < *firstSeed+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

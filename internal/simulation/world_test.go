@@ -27,13 +27,15 @@ const (
 
 // A setup is what the lives of a seed have in common.
 type setup struct {
-	kind           kind
-	fifo           bool
-	queuePolicy    bool // the queue has a dead-letter queue
-	consumerPolicy bool // the Consumer has one
-	deadRetention  time.Duration
-	limit          int
-	groups         int
+	kind                 kind
+	fifo                 bool
+	queuePolicy          bool // the queue has a dead-letter queue
+	consumerPolicy       bool // the Consumer has one
+	disk                 bool // can be slow, and in a file it can fail
+	unwraps, deadUnwraps bool // the wrappers have a method Unwrap
+	deadRetention        time.Duration
+	limit                int
+	groups               int
 }
 
 // A world is one seed.
@@ -64,7 +66,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		fifo: d.oneIn(2), queuePolicy: !d.oneIn(3), consumerPolicy: d.oneIn(3),
 		deadRetention: pick(d, 4*day, 14*day), limit: pick(d, 0, 0, 1, 5), groups: pick(d, 1, 3, 50),
 	}}
-	w.consumerPolicy = w.consumerPolicy || w.kind == sdk && w.queuePolicy
+	w.disk, w.unwraps, w.deadUnwraps = w.kind != sdk && d.oneIn(2), d.oneIn(2), d.oneIn(2)
 	w.net = newNetwork(w)
 	w.note("%+v, latency %v", w.setup, w.net.latency)
 	return w
@@ -139,6 +141,9 @@ func (w *world) open(l *life) {
 		return
 	}
 	cfg := memsqs.Config{Name: "dead", Retention: w.deadRetention, Journals: []memsqs.Journal{w}}
+	if w.disk {
+		cfg.Journals = append(cfg.Journals, disk{w})
+	}
 	if w.clock != 0 {
 		cfg.Clock = w.clock
 	}
