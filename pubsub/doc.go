@@ -75,7 +75,8 @@
 // keeps the message and tries for an hour. Then it logs an error and gives the message back.
 //
 // When the cause is repaired, move the messages back with Redrive. On Amazon SQS, name the queue to which they should go,
-// because SQS does not know where a copy came from.
+// because SQS does not know where a copy came from. A copy is made of the message as it was received. If
+// your wrapper of the queue decrypts messages, set a DeadLetterQueue that encrypts them.
 //
 // # Priorities
 //

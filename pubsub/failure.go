@@ -11,6 +11,13 @@ import (
 	"github.com/memsqs/memsqs/internal/text"
 )
 
+// The attributes that a [Consumer] adds to a dead letter, if there is room for them: a message
+// can have ten attributes.
+const (
+	DeadLetterReason       = "dead-letter-reason"        // the text of the handler's error, at most 1,000 bytes
+	DeadLetterReceiveCount = "dead-letter-receive-count" // how often the message was received, a Number
+)
+
 // Permanent returns an error that tells a [Consumer] that the message can never be handled.
 // The message goes to the dead-letter queue at once. The error matches err with [errors.Is].
 // Permanent(nil) returns nil.

@@ -111,3 +111,44 @@ func TestConsumerWorksWithoutKnowingTheRetention(t *testing.T) {
 		require.Equal(t, 1, q.asked)
 	})
 }
+
+// A withPolicy is a distant queue that tells its redrive policy.
+type withPolicy struct {
+	pubsub.Receiver
+	settings pubsub.Settings
+}
+
+func (q withPolicy) Settings(context.Context) (pubsub.Settings, error) { return q.settings, nil }
+
+func TestCopyNeverBypassesTheDeadLetterQueueOfTheConsumer(t *testing.T) {
+	for same, want := range map[bool]string{true: "throttled", false: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			q, dead := withDeadLetters(t, 2)
+			send(t, q, "a")
+			wrapper := &flaky{Sender: dead}
+			if !same {
+				wrapper.Sender = newQueue(t, memsqs.Config{Name: "other"})
+			}
+			runFor(t, &pubsub.Consumer{
+				Queue:           withPolicy{q, pubsub.Settings{DeadLetterQueue: dead, MaxReceiveCount: 2}},
+				DeadLetterQueue: openFlaky{wrapper}, Handler: newJournal().failing(9, errThrottled),
+			}, time.Minute)
+			require.Equal(t, want, reason(t, dead))
+			require.Equal(t, same, len(wrapper.calls) > 0)
+		})
+	}
+}
+
+func TestDistantPolicyDoesNotCountReceivesInAnotherQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow, dead := withDeadLetters(t, 3)
+		q := newQueue(t, memsqs.Config{Name: "first", DeadLetterQueue: slow, MaxReceiveCount: 2})
+		send(t, q, "a")
+		for range 3 {
+			receive(t, q, 0)
+		}
+		j := newJournal()
+		runFor(t, &pubsub.Consumer{Queue: withPolicy{slow, pubsub.Settings{DeadLetterQueue: dead, MaxReceiveCount: 3}}, Handler: j.failing(9, errThrottled)}, time.Hour)
+		require.Len(t, j.lines, 3)
+	})
+}

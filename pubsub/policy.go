@@ -118,14 +118,17 @@ func (p *policy) outlook(l *lease) *outlook {
 		}
 	}
 	// The queue applies its own policy in any case, but gives no reason.
-	if own := newTarget(s.DeadLetterQueue); own == nil {
+	switch own, distant := newTarget(s.DeadLetterQueue), p.queue.Local == nil; {
+	case own == nil:
 		o.unlimited = o.attempts == 0 && s.MaxReceiveCount == 0 && s.MaxMessageSize > 0 // without a size, it has not told its policy
-	} else if (o.attempts == 0 || s.MaxReceiveCount < o.attempts) && !p.warned.denied.Load() {
-		if own.found = p.queue.Local == nil; !own.found || l.DeadLetterSource == "" { // or else receives may be too high
+	case o.attempts > 0 && o.attempts <= s.MaxReceiveCount, p.warned.denied.Load():
+	case distant && o.target != nil && !o.target.wraps(own): // a copy must not bypass the user's Sender
+	default:
+		if !distant || l.DeadLetterSource == "" { // or else receives may be too high
 			o.attempts = s.MaxReceiveCount
 		}
-		if o.target == nil || o.attempts == s.MaxReceiveCount && receives >= o.attempts && !o.target.wraps(own) {
-			o.target = own
+		if o.target == nil || receives >= o.attempts && !o.target.wraps(own) {
+			o.target, own.found = own, distant
 		}
 	}
 	o.last = o.attempts > 0 && receives >= o.attempts
