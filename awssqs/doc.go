@@ -12,7 +12,9 @@
 //
 //	q := awssqs.NewQueue(sqs.NewFromConfig(cfg), "https://sqs.eu-north-1.amazonaws.com/123456789012/orders")
 //
-// A pubsub.Consumer finds the dead-letter queue in the queue's redrive policy.
+// A pubsub.Consumer finds the dead-letter queue in the queue's redrive policy, and sends it a copy
+// of the message. If you wrap the queue to decode messages, set DeadLetterQueue to a wrapper that
+// encodes them again.
 //
 // Sending, receiving and deleting stay the same. Stats and Redrive have other signatures, because they call SQS.
 // examples/service shows how one program can use both kinds of queue.
