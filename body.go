@@ -37,6 +37,7 @@ func (m *message) setStoredBody(b StoredBody) {
 	}
 }
 
+// bodySize returns the size of the body, or 0 if it is omitted.
 func (m *message) bodySize() int {
 	if b := m.storedBody(); b != nil {
 		return b.Len()
@@ -44,48 +45,71 @@ func (m *message) bodySize() int {
 	return len(m.body)
 }
 
-// A bodyRef is what it takes to get the body of a message after the queue is unlocked.
+// A bodyRef is what it takes to get the body and the content of a message after the queue is unlocked.
 type bodyRef struct {
 	text    string
-	stored  StoredBody // in place of text, or nil
-	message moment     // the place in core.all
+	stored  StoredBody              // in place of text, or nil
+	content func() (content, error) // nil unless it is omitted
+	omitted int
+	message moment // the place in core.all
 }
 
-func (m *message) bodyRef() bodyRef { return bodyRef{m.body, m.storedBody(), m.stored} }
+func (q *core) bodyRef(m *message) bodyRef {
+	b := bodyRef{text: m.body, stored: m.storedBody(), omitted: m.omitted(), message: m.stored}
+	if b.omitted > 0 {
+		b.content = q.contentLater(m.stored, m.id())
+	}
+	return b
+}
 
-// load returns a body, and deals with errors as StoredBody says. The queue must not be locked.
-func (q *core) load(b bodyRef) (string, error) {
-	if b.stored == nil {
-		return b.text, nil
+// load gives msg the parts that a store keeps. The queue must not be locked.
+func (q *core) load(b bodyRef, msg *Message) (err error) {
+	if b.content != nil {
+		c, err := b.content()
+		if err != nil {
+			return err
+		}
+		c.copyTo(msg)
 	}
-	body, err := b.stored.Load()
-	if err == nil {
-		return body, nil
+	if b.stored != nil {
+		msg.Body, err = b.stored.Load()
 	}
-	q.lock()
-	defer q.unlock()
+	return q.checkLoad(b.message, err)
+}
+
+// checkLoad calls loadFailed if err is not nil, and returns err. The queue must not be locked.
+func (q *core) checkLoad(stored moment, err error) error {
+	if err != nil {
+		q.lock()
+		defer q.unlock()
+		q.loadFailed(stored, err)
+	}
+	return err
+}
+
+// loadFailed deals with an error as StoredBody says. q.mu must be held.
+func (q *core) loadFailed(stored moment, err error) {
 	if !errors.Is(err, ErrMessageGone) {
 		q.close(err)
-	} else if m, ok := q.all.get(b.message); ok && q.Err() == nil {
+	} else if m, ok := q.all.get(stored); ok && q.Err() == nil {
 		q.deleteMessage(m)
 	}
-	return "", err
 }
 
 // A delivery is the result of a receive, before its stored bodies are loaded.
 type delivery struct {
 	msgs   []Message
-	bodies *[maxReceiveMessages]bodyRef // of msgs; nil if none is a StoredBody
+	bodies *[maxReceiveMessages]bodyRef // of msgs; nil if there is nothing to load
 }
 
 // bodyRefs returns the bodies for a delivery.
-func bodyRefs(batch []*message) *[maxReceiveMessages]bodyRef {
-	if !slices.ContainsFunc(batch, func(m *message) bool { return m.storedBody() != nil }) {
+func (q *core) bodyRefs(batch []*message) *[maxReceiveMessages]bodyRef {
+	if !slices.ContainsFunc(batch, func(m *message) bool { return m.storedBody() != nil || m.omitted() > 0 }) {
 		return nil
 	}
 	refs := new([maxReceiveMessages]bodyRef)
 	for i, m := range batch {
-		refs[i] = m.bodyRef()
+		refs[i] = q.bodyRef(m)
 	}
 	return refs
 }
@@ -96,7 +120,7 @@ func (q *core) loadAll(ctx context.Context, d delivery) ([]Message, error) {
 	if before := option.Get[option.BeforeLoad](ctx); before != nil {
 		size := 0
 		for _, b := range d.bodies[:len(d.msgs)] {
-			if b.stored != nil {
+			if size += b.omitted; b.stored != nil {
 				size += b.stored.Len()
 			}
 		}
@@ -104,8 +128,7 @@ func (q *core) loadAll(ctx context.Context, d delivery) ([]Message, error) {
 	}
 	msgs := d.msgs[:0]
 	for i, msg := range d.msgs {
-		var err error
-		if msg.Body, err = q.load(d.bodies[i]); err == nil {
+		if err := q.load(d.bodies[i], &msg); err == nil {
 			msgs = append(msgs, msg)
 		} else if !errors.Is(err, ErrMessageGone) {
 			return nil, err

@@ -13,8 +13,8 @@ import (
 // The messages have receipt handles that never expire, not even in a [FIFOQueue]. You can use them
 // to delete any message, and to change its visibility timeout.
 //
-// Peek copies the messages. To look at many, use [Browse]. A body is empty if a store keeps it and
-// has failed or is closed.
+// Peek copies the messages. To look at many, use [Browse]. Bodies and attributes are empty if a store
+// keeps them and has failed or is closed.
 func (q *core) Peek(max int) []MessageState {
 	n := min(max, q.Stats().Messages)
 	if n <= 0 {
@@ -22,8 +22,7 @@ func (q *core) Peek(max int) []MessageState {
 	}
 	states := make([]MessageState, 0, n)
 	for p := range scan(q, max, q.peek) {
-		var err error
-		if p.Body, err = q.load(p.body); errors.Is(err, ErrMessageGone) {
+		if err := q.load(p.body, &p.Message); errors.Is(err, ErrMessageGone) {
 			continue
 		}
 		if states = append(states, p.MessageState); len(states) == max {
@@ -41,7 +40,7 @@ type peeked struct {
 
 // peek is Peek for one message. q.mu must be held.
 func (q *core) peek(m *message) peeked {
-	p := peeked{q.state(m), m.bodyRef()}
+	p := peeked{q.state(m), q.bodyRef(m)}
 	p.ReceiptHandle = q.peekHandle(m.stored)
 	return p
 }
@@ -153,7 +152,7 @@ func (q *core) summary(m *message) Summary {
 		ID: m.id(), GroupID: m.groupID(), DeduplicationID: m.dedupID(), Size: m.usage().bytes,
 		SentAt: q.showTime(m.sentAt), ReceiveCount: int(m.receives), State: m.state,
 		ReceivedTooOften: q.isDeadLetter(m), Retrying: m.retrying, Interrupted: m.interrupted,
-		Failure: m.failure(), queue: q, body: m.bodyRef(),
+		Failure: m.failure(), queue: q, body: q.bodyRef(m),
 	}
 	since := m.due.at
 	switch m.state {
@@ -172,9 +171,18 @@ func (q *core) summary(m *message) Summary {
 	return s
 }
 
-// Attribute returns the attribute with the given name, or false if the message has none.
+func (s *Summary) allAttributes() attributes {
+	if s.body.content == nil {
+		return s.attributes
+	}
+	c, _ := s.body.content()
+	return c.attributes
+}
+
+// Attribute returns the attribute with the given name, or false if the message has none. If a
+// [ContentStore] keeps the attributes, they are missing when [Summary.Body] fails.
 func (s Summary) Attribute(name string) (Attribute, bool) {
-	for _, a := range s.attributes {
+	for _, a := range s.allAttributes() {
 		if a.name == name {
 			return a.unpack(), true
 		}
@@ -185,7 +193,7 @@ func (s Summary) Attribute(name string) (Attribute, bool) {
 // Attributes returns the attributes with their names, in no particular order. It copies nothing, so
 // it leaves out each BinaryValue. Use [Summary.Attribute] to get one.
 func (s Summary) Attributes() iter.Seq2[string, Attribute] {
-	attrs := s.attributes
+	attrs := s.allAttributes()
 	return func(yield func(string, Attribute) bool) {
 		for _, a := range attrs {
 			if a.binary {
@@ -200,7 +208,11 @@ func (s Summary) Attributes() iter.Seq2[string, Attribute] {
 
 // Body returns the body. It can only fail if a store keeps the body. The error is then
 // [ErrMessageGone], or that of the store.
-func (s Summary) Body() (string, error) { return s.queue.load(s.body) }
+func (s Summary) Body() (string, error) {
+	m := Message{Body: s.body.text}
+	err := s.queue.load(s.body, &m)
+	return m.Body, err
+}
 
 // ReceiptHandle returns the receipt handle that [Queue.Peek] gives the message.
 func (s Summary) ReceiptHandle() string {
@@ -225,6 +237,6 @@ func (s Summary) Load() (MessageState, error) {
 	}
 	p := q.peek(m)
 	q.unlock()
-	p.Body, err = q.load(p.body)
+	err = q.load(p.body, &p.Message)
 	return p.MessageState, err
 }

@@ -112,6 +112,6 @@ func (q *core) explainWithNext(reason Reason) Explanation {
 		next = q.peek(m)
 	}
 	q.unlock()
-	next.Body, _ = q.load(next.body) // the explanation holds without the body
+	q.load(next.body, &next.Message) // the explanation holds without the body
 	return Explanation{reason, next.MessageState}
 }

@@ -96,6 +96,10 @@ type Record struct {
 
 	// StoredBody takes the place of Body, unless it is nil. See [LazyJournal].
 	StoredBody StoredBody `json:"-"`
+
+	// Omitted is 0, except in the records of a [ContentStore] that has taken the content. It is then the
+	// size of Body and Attributes, which are empty.
+	Omitted int `json:",omitzero"`
 }
 
 // A Position is the place of a message in its queue. A store keeps it as it is.
@@ -134,7 +138,7 @@ func (q *core) record(m *message) Record {
 		m.stored.number, m.due.number,
 		time.Duration(m.stored.at), time.Duration(m.due.at), time.Duration(m.receivedAt),
 		int(m.earlierReceives()),
-	}, m.storedBody()}
+	}, m.storedBody(), m.omitted()}
 }
 
 // write writes c to the journals, unless the queue is closed: another queue may have taken its place. q.mu must be held.
@@ -145,13 +149,19 @@ func (q *core) write(c Change) {
 	c.Queue = q.config().Name
 	c.Mark = Mark{q.showTime(q.epoch + q.now), time.Duration(q.now), q.lastNumber}
 	q.change = c // so that c needs no memory of its own
-	whole, err := q.withBody(&q.change)
+	var whole *Change
+	lazy, err := q.withContent(&q.change)
+	if err == nil {
+		whole, err = q.withBody(lazy)
+	}
 	if err != nil {
 		q.close(err) // the store must still hear of c, because another queue may get the message
 	}
 	for _, j := range q.config().Journals {
-		change := &q.change
-		if needsBodies(j) {
+		change := lazy
+		if j == Journal(q.contents) {
+			change = &q.change
+		} else if needsBodies(j) {
 			change = whole
 		}
 		if change == nil {
@@ -166,6 +176,21 @@ func (q *core) write(c Change) {
 func needsBodies(j Journal) bool {
 	_, lazy := j.(LazyJournal)
 	return !lazy
+}
+
+// withContent returns c for the journals beside the ContentStore.
+func (q *core) withContent(c *Change) (*Change, error) {
+	if c.Message.Omitted == 0 || len(q.config().Journals) == 1 {
+		return c, nil
+	}
+	content, err := q.loadContent(c.Message.Position.Number, c.Message.ID)
+	if err != nil && !errors.Is(err, ErrMessageGone) {
+		return nil, err
+	}
+	whole := *c
+	whole.Message.Omitted = 0
+	content.copyTo(&whole.Message.Message)
+	return &whole, nil
 }
 
 // withBody returns c for the journals that need bodies. Call it before the store hears of c,

@@ -109,7 +109,7 @@ func (q *core) newUsage(in []SendInput, messages []*message) (u usage) {
 func (m *message) usage() usage {
 	u := usage{1, m.bodySize()}
 	if m.extra != nil {
-		u.bytes += m.extra.attributes.size()
+		u.bytes += m.extra.attributes.size() + m.omitted()
 	}
 	return u
 }

@@ -173,7 +173,7 @@ func (r *Redrive) move(most int) (more bool, err error) {
 			r.next = m.stored
 			return true, nil
 		}
-		q.redrive(m, targets[i], &r.moved, r.retry)
+		q.redrive(m, targets[i], &r.moved, r.retry) // an error removes m or closes q
 		r.due += int64(r.interval)
 	}
 	return more, err

@@ -40,6 +40,9 @@ type Snapshot struct {
 	// result is nil, the queue keeps the body. The store must be a [LazyJournal].
 	StoreBody func(body string) StoredBody
 
+	// Contents can be nil. Otherwise it must be a [Syncer] in the Journals of the queue.
+	Contents ContentStore
+
 	// Admit is for a store whose room is limited. It can be nil. The queue calls it while it is locked,
 	// before it stores new messages, and with 0 messages before it adds attributes to a dead letter. If
 	// Admit returns an error, the call returns [ErrQueueFull] with its text.
@@ -63,6 +66,7 @@ func (q *core) restore(s *Snapshot) {
 		q.key = s.Key
 	}
 	q.findQueue, q.storeBody, q.storeAdmits = s.Queue, s.StoreBody, s.Admit
+	q.contents, q.sharedExtras = s.Contents, make(map[int]*extra)
 	q.lastNumber = s.Counter + 1<<36 // the earlier queue may have used numbers after its latest Change
 	q.visible.trialsEnd = maxInstant
 	var ids []restoredID
@@ -103,6 +107,9 @@ func (q *core) restoreMessage(r *Record) {
 	if left := m.stored.at + int64(q.config().Retention) - q.now; m.interrupted && left > 0 {
 		// Slow trials must not let m expire before its turn.
 		q.visible.trialsEnd = min(q.visible.trialsEnd, q.now+left/2)
+	}
+	if q.contents != nil {
+		q.omit(m, r.Omitted)
 	}
 	q.visible.join(m, r.GroupID)
 	q.all.insert(m.stored, m)

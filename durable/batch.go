@@ -58,7 +58,7 @@ type row struct {
 
 type deletedRow struct {
 	key        rowKey
-	attributes bool // it has a row in the table attributes
+	attributes bool // it may have a row in the table attributes
 }
 
 // A clearing removes the messages that are in a queue, or the whole queue with those that have not
@@ -125,7 +125,10 @@ func (b *batch) put(k rowKey, r *memsqs.Record) *row {
 		changed.isNew, changed.bytes, changed.keptUntil = false, 0, 0
 		b.rows[k] = changed
 	}
-	changed.Record = *r
+	before := changed.Message
+	if changed.Record = *r; r.Omitted > 0 && changed.isNew {
+		changed.Body, changed.Attributes, changed.TraceHeader = before.Body, before.Attributes, before.TraceHeader
+	}
 	return changed
 }
 
@@ -147,7 +150,7 @@ func (b *batch) remove(k rowKey, r *memsqs.Record) {
 		b.spare, b.bytes = old, b.bytes-old.bytes
 	}
 	if old == nil || !old.isNew {
-		b.deleted = append(b.deleted, deletedRow{k, attributesSize(r) > maxInline})
+		b.deleted = append(b.deleted, deletedRow{k, r.Omitted > 0 || attributesSize(r) > maxInline})
 	}
 }
 

@@ -177,3 +177,27 @@ func BenchmarkRatio(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkOpen opens a backlog of small messages with a BodyCache.
+func BenchmarkOpen(b *testing.B) {
+	const n = 200_000
+	path, opts := newPath(b), Options{SyncInterval: time.Second, BodyCache: 64 << 20}
+	s, q := openOrders(b, path, opts)
+	for i := range n {
+		_, err := q.Send(b.Context(), memsqs.SendInput{Body: fmt.Sprintf("%0200d", i), Attributes: map[string]memsqs.Attribute{
+			"kind": {DataType: "String", StringValue: "order"}, "tenant": {DataType: "Number", StringValue: fmt.Sprint(i)},
+		}})
+		require.NoError(b, err)
+	}
+	require.NoError(b, s.Close())
+	before := heap()
+	for b.Loop() {
+		var err error
+		s, err = Open(path, opts)
+		require.NoError(b, err)
+		q = openIn(b, s, memsqs.Config{Name: "orders"})
+		require.NoError(b, s.Close())
+	}
+	b.ReportMetric(float64(heap()-before)/n, "B/message")
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N*q.Stats().Messages), "ns/message")
+}

@@ -38,6 +38,7 @@ type cache struct {
 	store  *Store
 	limit  int64 // bytes; 0 keeps all bodies
 	lastID atomic.Int64
+	held   atomic.Int64 // bytes of content that the queues hold; see maxHeld
 
 	mu    sync.Mutex // guards the fields below; no other mutex is locked while this one is
 	size  int64
@@ -63,7 +64,7 @@ func (c *cache) add(b *body, text string) {
 		return
 	}
 	b.text, b.element = text, c.order.PushBack(b)
-	for c.size += int64(b.size); c.size > c.limit; {
+	for c.size += int64(b.size); c.size > c.limit-c.held.Load(); {
 		oldest := c.order.Remove(c.order.Front()).(*body)
 		c.size -= int64(oldest.size)
 		oldest.text, oldest.element = "", nil
@@ -99,10 +100,8 @@ func (b *body) Load() (string, error) {
 		return text, nil
 	}
 	switch text, err := c.store.db.readBody(b.id); {
-	case errors.Is(err, os.ErrClosed):
-		return "", c.store.wrap(memsqs.ErrClosed)
 	case err != nil:
-		return "", c.store.fail(fmt.Errorf("reading a body: %w", err))
+		return "", c.store.readFailed(err)
 	case !b.matches(text):
 		b.missing.Store(true)
 		return "", memsqs.ErrMessageGone
@@ -110,6 +109,14 @@ func (b *body) Load() (string, error) {
 		c.add(b, text)
 		return text, nil
 	}
+}
+
+// readFailed returns the error for a queue that could not read a message.
+func (s *Store) readFailed(err error) error {
+	if errors.Is(err, os.ErrClosed) {
+		return s.wrap(memsqs.ErrClosed)
+	}
+	return s.fail(fmt.Errorf("reading a message: %w", err))
 }
 
 func (b *body) matches(text string) bool {

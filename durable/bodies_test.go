@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -50,12 +49,6 @@ func TestMessageIsWrittenOnce(t *testing.T) {
 
 // Bodies beyond the cache leave memory, but Peek, receives and journals get them.
 func TestBodyCache(t *testing.T) {
-	heap := func() int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc)
-	}
 	path, opts, before := newPath(t), Options{noSync: true, BodyCache: 300_000}, heap()
 	s, q := openOrders(t, path, opts)
 	fill(t, q, 100, 100_000)

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"math"
 	"strings"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -144,8 +145,9 @@ const (
 // A message is a row of the table messages.
 type message struct {
 	memsqs.Record
-	storedAt  time.Time     // Position.Stored on the wall clock
-	keptUntil time.Duration // see keptMessage
+	encoded   encodedAttributes // from readMessage, in place of Attributes
+	storedAt  time.Time         // Position.Stored on the wall clock
+	keptUntil time.Duration     // see keptMessage
 }
 
 // columns returns all columns of m.
@@ -186,7 +188,7 @@ func readMessage(c columns) (k rowKey, m message, intact bool) {
 	if id, size, sum := c.number(), c.number(), c.number(); id != 0 {
 		m.StoredBody = &body{id: id, size: int32(size), checksum: uint32(sum), inFile: true}
 	}
-	m.Attributes, m.TraceHeader = c.attributes(), c.text()
+	m.encoded, m.TraceHeader = encodedAttributes(c.text()), c.text()
 	m.GroupID, m.DeduplicationID, m.DeadLetterSource = c.text(), c.text(), c.text()
 	m.SentAt, m.storedAt, p.EarlierReceives, _ = c.time(), c.time(), int(c.number()), c.number()
 	p.Stored, p.Due, p.DueNumber = c.duration(), c.duration(), uint64(c.number())
@@ -198,11 +200,7 @@ func readMessage(c columns) (k rowKey, m message, intact bool) {
 
 // attributesSize returns the size of the attributes and the trace header.
 func attributesSize(r *memsqs.Record) int {
-	size := len(r.TraceHeader)
-	for name, a := range r.Attributes {
-		size += len(name) + len(a.DataType) + len(a.StringValue) + len(a.BinaryValue)
-	}
-	return size
+	return len(r.TraceHeader) + (&memsqs.SendInput{Attributes: r.Attributes}).Size()
 }
 
 // columns returns the row of q in the table queues.
@@ -243,8 +241,21 @@ func (c *columns) number() int64           { return next[int64](c) }
 func (c *columns) duration() time.Duration { return time.Duration(c.number()) }
 func (c *columns) time() time.Time         { return time.Unix(0, c.number()) }
 
-func (c *columns) attributes() map[string]memsqs.Attribute {
-	text := c.text()
+// encodedAttributes are attributes in JSON, or empty.
+type encodedAttributes string
+
+// size returns the size of the attributes. Decoding them would double the time of a start, so it only
+// counts if there are neither escapes nor binary values.
+func (text encodedAttributes) size() int {
+	const frame = `"":{"DataType":"","StringValue":"","BinaryValue":null},`
+	n := strings.Count(string(text), `"BinaryValue":null}`)
+	if n > 0 && !strings.Contains(string(text), `\`) && strings.Count(string(text), `"`) == n*strings.Count(frame, `"`) {
+		return len(text) - len("{") - n*len(frame)
+	}
+	return (&memsqs.SendInput{Attributes: text.decode()}).Size()
+}
+
+func (text encodedAttributes) decode() map[string]memsqs.Attribute {
 	if text == "" {
 		return nil
 	}
@@ -264,8 +275,12 @@ func (c columns) intact() bool {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+var checksumBuffers = sync.Pool{New: func() any { return new([2048]byte) }}
+
 func (c columns) checksum() int64 {
-	data := make([]byte, 0, 16*len(c))
+	buffer := checksumBuffers.Get().(*[2048]byte)
+	defer checksumBuffers.Put(buffer)
+	data := buffer[:0]
 	for _, value := range c {
 		switch value := value.(type) {
 		case int64:

@@ -127,6 +127,7 @@ func (s *Store) newLoader(q *queue, cfg *memsqs.Config, kind string) *loader {
 	l.now = l.kept.clock.Now().Round(0)
 	l.age, l.zeroAt = q.ageAt(l.now)
 	q.arriving = make(map[string]int64)
+	s.hold(q, -q.held)
 	return l
 }
 
@@ -135,6 +136,9 @@ func (l *loader) snapshot() *memsqs.Snapshot {
 		Key:   l.before.key,
 		Mark:  memsqs.Mark{Time: l.now, Age: l.age, Counter: l.before.latest.Counter},
 		Queue: l.store.opened, StoreBody: l.store.bodies.newBody, Admit: l.store.admit,
+	}
+	if l.store.opts.BodyCache > 0 {
+		s.Contents = journal{l.store}
 	}
 	s.Removed = func(yield func(memsqs.Record) bool) { l.err = cmp.Or(l.err, l.removed(yield)) }
 	s.Messages = func(yield func(memsqs.Record) bool) {
@@ -250,6 +254,7 @@ func (l *loader) restart(k rowKey, m *message, intact bool) bool {
 	}
 	if storedAt := l.now.Add(m.Position.Stored - l.age); alive && k.number > 0 && storedAt.Sub(m.storedAt) > clockTolerance {
 		// The wall clock was behind when m was stored. Correct that for the next start.
+		m.Attributes = m.encoded.decode()
 		s.next.remove(k, &m.Record)
 		s.next.insert(k, &m.Record, storedAt)
 		s.markChanged(q)
@@ -257,6 +262,12 @@ func (l *loader) restart(k rowKey, m *message, intact bool) bool {
 		s.next.put(k, &m.Record).keptUntil = m.keptUntil
 		s.markChanged(q)
 	}
+	if alive && k.number > 0 && s.opts.BodyCache > 0 {
+		if size := len(m.Body) + m.encoded.size(); s.takeContent(q, size) {
+			m.Body, m.encoded, m.TraceHeader, m.Omitted = "", "", "", size
+		}
+	}
+	m.Attributes = m.encoded.decode()
 	return alive
 }
 

@@ -93,7 +93,7 @@ func (d *database) migrate1() error {
 	if err := d.convert("messages_1", func(old columns) error {
 		c, m := old, message{}
 		k, p := rowKey{c.number(), c.number()}, &m.Position
-		m.ID, m.Body, m.Attributes, m.TraceHeader = c.text(), c.text(), c.attributes(), c.text()
+		m.ID, m.Body, m.Attributes, m.TraceHeader = c.text(), c.text(), encodedAttributes(c.text()).decode(), c.text()
 		m.GroupID, m.DeduplicationID, m.DeadLetterSource = c.text(), c.text(), c.text()
 		m.SentAt, p.Stored, p.EarlierReceives = c.time(), c.duration(), int(c.number())
 		p.Due, p.DueNumber, m.ReceiveCount = c.duration(), uint64(c.number()), int(c.number())

@@ -47,13 +47,13 @@ type Options struct {
 	// sqshttp.Server. A message that waits for its next attempt always stays hidden.
 	KeepInFlight bool
 
-	// BodyCache is how many bytes of message bodies stay in memory, for all queues together. The other
-	// bodies stay in the file until a call needs them, so a backlog can be larger than memory. Zero
-	// keeps all bodies in memory.
+	// BodyCache is how many bytes of bodies and attributes stay in memory, for all queues together. The
+	// others stay in the file until a call needs them, so a backlog can be larger than memory. Zero
+	// keeps all of them in memory.
 	//
-	// Attributes, bodies of up to 256 bytes, and bodies that are not on disk yet are always in memory.
-	// A body that turns out damaged is set aside, even without SetAsideDamaged. After [Store.Close],
-	// Peek only shows the bodies that are in memory.
+	// Messages that are not in the file yet are always in memory. A message that turns out damaged when
+	// a call reads it is set aside, even without SetAsideDamaged. After [Store.Close], Peek only shows the
+	// bodies and attributes that are in memory.
 	BodyCache int64
 
 	// SetAsideDamaged opens a queue in spite of damaged messages. The store moves them to the table
@@ -79,13 +79,14 @@ type Store struct {
 	backups sync.RWMutex // held for reading by Backup; locked before all others
 	opening sync.Mutex   // held while a queue is opened or removed; locked next
 
-	mu      sync.Mutex // guards the fields below, and the queues; locked after a memsqs queue
-	queues  map[string]*queue
-	lastID  int64
-	next    *batch // takes changes
-	running *batch // is being written, or nil
-	failure error
-	closed  bool
+	mu         sync.Mutex // guards the fields below, and the queues; locked after a memsqs queue
+	queues     map[string]*queue
+	lastID     int64
+	next       *batch // takes changes
+	running    *batch // is being written, or nil
+	failure    error
+	closed     bool
+	unreadable map[rowKey]bool // rows that LoadContent has found damaged
 
 	opens     int       // of queues
 	stepRows  int64     // see room
@@ -116,6 +117,7 @@ type queue struct {
 	changed     bool             // since the latest batch
 	arriving    map[string]int64 // row numbers of messages that have left another queue, by message id; see Write
 	lastArrival int64
+	held        int64   // see maxHeld
 	newMetadata bool    // since the latest batch
 	keeper      *keeper // or nil
 
@@ -145,7 +147,7 @@ func Open(path string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("durable: %s: %w", cmp.Or(path, `""`), err)
 	}
-	s := &Store{opts: opts, path: resolved, queues: make(map[string]*queue), next: newBatch()}
+	s := &Store{opts: opts, path: resolved, queues: make(map[string]*queue), next: newBatch(), unreadable: make(map[rowKey]bool)}
 	s.bodies = cache{store: s, limit: opts.BodyCache}
 	if s.db, err = openDatabase(s.path, opts); err != nil {
 		return nil, s.wrap(err)
@@ -292,6 +294,7 @@ func (s *Store) Remove(name string) error {
 	if q := s.queues[name]; q != nil {
 		delete(s.queues, name)
 		s.cut()
+		s.hold(q, -q.held)
 		s.count(q, -q.messages)
 		s.next.cleared = &clearing{q.id, true}
 	}

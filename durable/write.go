@@ -14,7 +14,7 @@ type journal struct{ *Store }
 
 var (
 	_ memsqs.ContextSyncer = journal{}
-	_ memsqs.LazyJournal   = journal{}
+	_ memsqs.ContentStore  = journal{}
 )
 
 func (journal) LoadsBodies() {}
@@ -61,10 +61,15 @@ func (s journal) Write(c *memsqs.Change) error {
 		s.next.put(k, m)
 	case memsqs.EventPurged:
 		s.purgeKept(q)
+		s.hold(q, -q.held)
 		s.count(q, int64(len(q.arriving))-q.messages)
 		s.next.cleared = &clearing{q.id, false}
 	case memsqs.EventDeleted, memsqs.EventExpired, memsqs.EventMoved:
-		if b := bodyOf(m); b != nil && b.missing.Load() && c.Event != memsqs.EventMoved {
+		if s.opts.BodyCache > 0 {
+			s.hold(q, -heldSize(len(m.Body)+attributesSize(m)-len(m.TraceHeader)))
+		}
+		if b := bodyOf(m); (s.unreadable[k] || b != nil && b.missing.Load()) && c.Event != memsqs.EventMoved {
+			delete(s.unreadable, k)
 			s.setAside(q, k, m.ID)
 			go s.flush() // a receive reads its bodies after its sync
 			return nil

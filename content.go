@@ -1,0 +1,102 @@
+package memsqs
+
+import "sync"
+
+// A ContentStore is a store that can take the content of a message out of memory: its attributes,
+// its trace header, and its body unless that is a [StoredBody]. See [Snapshot].Contents.
+//
+// Other journals still get the content. The queue loads it for them, and for a move, while it is locked.
+type ContentStore interface {
+	LazyJournal
+
+	// TakeContent is called after each EventSent and EventArrived, while the queue is still locked. The
+	// size is that for [Record].Omitted. If TakeContent returns true, the queue forgets the content.
+	TakeContent(queue string, size int) bool
+
+	// LoadContent returns the content of the message with the given Position.Number and ID. It
+	// follows the rules of [StoredBody].Load.
+	LoadContent(queue string, number uint64, id string) (Message, error)
+}
+
+// A content has the parts of a message that a ContentStore can take.
+type content struct {
+	body, traceHeader string
+	attributes        attributes
+}
+
+func (c content) copyTo(m *Message) {
+	m.Body, m.TraceHeader, m.Attributes = c.body, c.traceHeader, c.attributes.unpack()
+}
+
+// content returns what m has of its content.
+func (m *message) content() content {
+	if m.extra == nil {
+		return content{body: m.body}
+	}
+	return content{m.body, m.extra.traceHeader, m.extra.attributes}
+}
+
+// omitted returns the size of the content of m if a store has taken it, or else 0.
+func (m *message) omitted() int {
+	if m.extra == nil {
+		return 0
+	}
+	return int(m.extra.omitted)
+}
+
+// offerContent lets the store take the content of a new message. q.mu must be held.
+func (q *core) offerContent(m *message) {
+	if q.contents != nil && q.opened.Load() {
+		if size := len(m.body) + m.content().attributes.size(); q.contents.TakeContent(q.config().Name, size) {
+			q.omit(m, size)
+		}
+	}
+}
+
+// omit forgets the content of m, unless its size is 0. Small messages of one size share their extra,
+// which saves a quarter of their memory. q.mu must be held.
+func (q *core) omit(m *message, size int) {
+	switch x := m.extra; {
+	case size == 0:
+		return
+	case size > 4096, x != nil && (x.storedBody != nil || x.failure != nil || x.sourceName != "" || x.earlierReceives > 0):
+		x = m.needExtra()
+		x.attributes, x.traceHeader, x.omitted = nil, "", int32(size)
+	case q.sharedExtras[size] == nil:
+		q.sharedExtras[size] = &extra{omitted: int32(size)}
+		fallthrough
+	default:
+		m.extra = q.sharedExtras[size]
+	}
+	m.body = ""
+}
+
+// loadContent asks the store for a content. The queue may be locked.
+func (q *core) loadContent(number uint64, id string) (content, error) {
+	m, err := q.contents.LoadContent(q.config().Name, number, id)
+	c := content{body: m.Body, traceHeader: m.TraceHeader}
+	for name, a := range m.Attributes {
+		c.attributes = append(c.attributes, packAttribute(name, a))
+	}
+	return c, err
+}
+
+// contentNow returns the content of m. After an error, m is gone or q is closed. q.mu must be held.
+func (q *core) contentNow(m *message) (content, error) {
+	if m.omitted() == 0 {
+		return m.content(), nil
+	}
+	c, err := q.loadContent(m.stored.number, m.id())
+	if err != nil {
+		q.loadFailed(m.stored, err)
+	}
+	return c, err
+}
+
+// contentLater returns a function that loads an omitted content when the queue is not locked.
+func (q *core) contentLater(stored moment, id string) func() (content, error) {
+	return sync.OnceValues(func() (content, error) {
+		c, err := q.loadContent(stored.number, id)
+		return c, q.checkLoad(stored, err)
+	})
+}
