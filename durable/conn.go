@@ -47,6 +47,9 @@ func connect(path, mode string) (*conn, error) {
 		return nil, err
 	}
 	sqlite3.Xsqlite3_busy_timeout(c.tls, c.db, 10_000)
+	// Otherwise SQLite compiles some statements again for each value of their parameters.
+	sqlite3.Xsqlite3_db_config(c.tls, c.db, sqlite3.SQLITE_DBCONFIG_ENABLE_QPSG, libc.VaList(c.tls.Alloc(16), int32(1), uintptr(0)))
+	c.tls.Free(16)
 	return c, nil
 }
 

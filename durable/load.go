@@ -154,7 +154,6 @@ const loadRows = 256
 func (l *loader) messages(yield func(memsqs.Record) bool) error {
 	s, q := l.store, &l.before
 	found, last := int64(0), int64(math.MinInt64)
-	// With a parameter as its limit, SQLite would compile the query for each call.
 	query := fmt.Sprint(selectMessages, ", (SELECT body FROM bodies WHERE ? AND id = body_id)", fromMessages,
 		"WHERE queue = ? AND number > ? ORDER BY number LIMIT ", loadRows)
 	for more := true; more; {
