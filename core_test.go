@@ -310,3 +310,9 @@ func TestManyTimeoutsAtOnce(t *testing.T) {
 		require.EqualValues(t, left, dead.Stats().Expired)
 	})
 }
+
+func TestSameQueue(t *testing.T) {
+	q := newQueue(t, memsqs.Config{})
+	require.True(t, memsqs.SameQueue(q, struct{ memsqs.AnyQueue }{q}))
+	require.False(t, memsqs.SameQueue(q, newQueue(t, memsqs.Config{})))
+}
