@@ -171,7 +171,7 @@ func (q *core) summary(m *message) Summary {
 	return s
 }
 
-func (s *Summary) allAttributes() attributes {
+func (s Summary) allAttributes() attributes {
 	if s.body.content == nil {
 		return s.attributes
 	}
@@ -193,9 +193,8 @@ func (s Summary) Attribute(name string) (Attribute, bool) {
 // Attributes returns the attributes with their names, in no particular order. It copies nothing, so
 // it leaves out each BinaryValue. Use [Summary.Attribute] to get one.
 func (s Summary) Attributes() iter.Seq2[string, Attribute] {
-	attrs := s.allAttributes()
 	return func(yield func(string, Attribute) bool) {
-		for _, a := range attrs {
+		for _, a := range s.allAttributes() {
 			if a.binary {
 				a.binary, a.value = false, ""
 			}

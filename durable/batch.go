@@ -17,6 +17,7 @@ type batch struct {
 	urgent  bool // do not wait for the end of a SyncInterval
 	tidy    bool // give space back
 	sync    bool // make this batch and all earlier ones safe
+	shared  bool // several calls wait
 	started time.Time
 
 	done chan struct{} // nil until the batch has a writer; closed when it is written, or has failed

@@ -184,10 +184,7 @@ func BenchmarkOpen(b *testing.B) {
 	path, opts := newPath(b), Options{SyncInterval: time.Second, BodyCache: 64 << 20}
 	s, q := openOrders(b, path, opts)
 	for i := range n {
-		_, err := q.Send(b.Context(), memsqs.SendInput{Body: fmt.Sprintf("%0200d", i), Attributes: map[string]memsqs.Attribute{
-			"kind": {DataType: "String", StringValue: "order"}, "tenant": {DataType: "Number", StringValue: fmt.Sprint(i)},
-		}})
-		require.NoError(b, err)
+		require.NoError(b, errorOf(q.Send(b.Context(), smallMessage(i))))
 	}
 	require.NoError(b, s.Close())
 	before := heap()

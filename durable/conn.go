@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -95,20 +96,25 @@ func (c *conn) prepare(text string) (statement, error) {
 }
 
 // rows executes one or more statements, and returns the rows of the last one.
-func (c *conn) rows(statements string, args ...any) (all []columns, err error) {
+func (c *conn) rows(statements string, args ...any) ([]columns, error) {
+	return c.rowsInto(nil, statements, args...)
+}
+
+// rowsInto is rows, but overwrites an earlier result. That makes the start of a large queue faster.
+func (c *conn) rowsInto(all []columns, statements string, args ...any) (_ []columns, err error) {
 	if c.db == 0 {
 		return nil, os.ErrClosed
 	}
 	for s := (statement{rest: statements}); s.rest != "" && err == nil; {
 		libc.AtomicStorePInt32(libc.X__errno_location(c.tls), 0)
 		if s, err = c.prepare(s.rest); err == nil {
-			all, err = c.run(s.handle, args)
+			all, err = c.run(s.handle, args, all[:0])
 		}
 	}
 	return all, err
 }
 
-func (c *conn) run(s uintptr, args []any) (all []columns, err error) {
+func (c *conn) run(s uintptr, args []any, all []columns) ([]columns, error) {
 	defer sqlite3.Xsqlite3_clear_bindings(c.tls, s)
 	defer sqlite3.Xsqlite3_reset(c.tls, s)
 	for i, arg := range args[:sqlite3.Xsqlite3_bind_parameter_count(c.tls, s)] {
@@ -122,19 +128,25 @@ func (c *conn) run(s uintptr, args []any) (all []columns, err error) {
 		} else if code != sqlite3.SQLITE_ROW {
 			return nil, c.check(code)
 		}
-		row := make(columns, sqlite3.Xsqlite3_column_count(c.tls, s))
-		for i := range row {
-			switch v := sqlite3.Xsqlite3_column_value(c.tls, s, int32(i)); sqlite3.Xsqlite3_value_type(c.tls, v) {
-			case sqlite3.SQLITE_INTEGER:
-				row[i] = sqlite3.Xsqlite3_value_int64(c.tls, v)
-			case sqlite3.SQLITE_FLOAT:
-				row[i] = sqlite3.Xsqlite3_value_double(c.tls, v)
-			case sqlite3.SQLITE_TEXT, sqlite3.SQLITE_BLOB:
-				row[i] = string(libc.GoBytes(sqlite3.Xsqlite3_value_blob(c.tls, v), int(sqlite3.Xsqlite3_value_bytes(c.tls, v))))
-			}
+		all = slices.Grow(all, 1)[:len(all)+1]
+		row, n := &all[len(all)-1], int(sqlite3.Xsqlite3_column_count(c.tls, s))
+		*row = slices.Grow((*row)[:0], n)[:n]
+		for i := range n {
+			(*row)[i] = c.value(sqlite3.Xsqlite3_column_value(c.tls, s, int32(i)))
 		}
-		all = append(all, row)
 	}
+}
+
+func (c *conn) value(v uintptr) any {
+	switch sqlite3.Xsqlite3_value_type(c.tls, v) {
+	case sqlite3.SQLITE_INTEGER:
+		return sqlite3.Xsqlite3_value_int64(c.tls, v)
+	case sqlite3.SQLITE_FLOAT:
+		return sqlite3.Xsqlite3_value_double(c.tls, v)
+	case sqlite3.SQLITE_NULL:
+		return nil
+	}
+	return string(libc.GoBytes(sqlite3.Xsqlite3_value_blob(c.tls, v), int(sqlite3.Xsqlite3_value_bytes(c.tls, v))))
 }
 
 func (c *conn) bind(s uintptr, i int32, arg any) (code int32) {

@@ -146,12 +146,16 @@ func (d *database) set(settings ...string) error {
 
 // read returns the committed rows of a query. Any goroutine can call it.
 func (d *database) read(query string, args ...any) ([]columns, error) {
+	return d.readInto(nil, query, args...)
+}
+
+func (d *database) readInto(earlier []columns, query string, args ...any) ([]columns, error) {
 	d.readMu.Lock()
 	defer d.readMu.Unlock()
 	if d.reader == nil {
 		return nil, os.ErrClosed
 	}
-	if rows, err := d.reader.rows(query, args...); err == nil {
+	if rows, err := d.reader.rowsInto(earlier, query, args...); err == nil {
 		return rows, nil
 	}
 	return d.reader.rows(query, args...) // one failed read need not stop the store

@@ -131,11 +131,12 @@ LEFT JOIN bodies b ON b.id = m.body_id;
 // The columns of the table messages, with the attributes wherever they are.
 const (
 	selectMessages = `SELECT queue, number, id, body, body_id, body_size, body_checksum,
-		coalesce(m.attributes, a.attributes), coalesce(m.trace_header, a.trace_header),
+		coalesce(attributes, (SELECT attributes FROM attributes WHERE queue = m.queue AND number = m.number)),
+		coalesce(trace_header, (SELECT trace_header FROM attributes WHERE queue = m.queue AND number = m.number)),
 		group_id, deduplication_id, dead_letter_source, sent_at, stored_at, earlier_receives, checksum, ` + stateColumns
 	stateColumns = `stored, due, due_number, receives, first_received_at, received,
 		failure, max_attempts, retrying, interrupted, kept_until, state_checksum`
-	fromMessages = " FROM messages m LEFT JOIN attributes a USING (queue, number) "
+	fromMessages = " FROM messages m "
 
 	attributesColumn = 7 // and then trace_header
 	firstStateColumn = 16

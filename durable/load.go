@@ -154,10 +154,12 @@ const loadRows = 256
 func (l *loader) messages(yield func(memsqs.Record) bool) error {
 	s, q := l.store, &l.before
 	found, last := int64(0), int64(math.MinInt64)
-	query := fmt.Sprint(selectMessages, ", (SELECT body FROM bodies WHERE ? AND id = body_id)", fromMessages,
+	query := fmt.Sprint(selectMessages, ", iif(? AND body_id, (SELECT body FROM bodies WHERE id = body_id))", fromMessages,
 		"WHERE queue = ? AND number > ? ORDER BY number LIMIT ", loadRows)
+	var rows []columns
 	for more := true; more; {
-		rows, err := s.db.read(query, bit(s.opts.BodyCache == 0), q.id, last)
+		var err error
+		rows, err = s.db.readInto(rows, query, bit(s.opts.BodyCache == 0), q.id, last)
 		if err == errMalformed { // perhaps only one body
 			rows, err = s.db.read(query, bit(false), q.id, last)
 		}

@@ -91,6 +91,8 @@ type Store struct {
 	opens     int       // of queues
 	stepRows  int64     // see room
 	warned    time.Time // of a full disk
+	hadSends  bool      // the latest batch
+	wasShared bool      // likewise
 	unsynced  bool      // the latest batch has no sync
 	syncTimer bool      // a timer will end the SyncInterval
 	untidy    bool      // the file can shrink

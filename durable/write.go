@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -167,6 +168,7 @@ func (s *Store) await(ctx context.Context, sync bool) error {
 		return s.failure
 	}
 	first, earlier := b.done == nil, s.running
+	b.shared = !first
 	if first {
 		b.done = make(chan struct{})
 	}
@@ -226,6 +228,7 @@ func (s *Store) write(b, earlier *batch) {
 		<-earlier.done
 	}
 	s.mu.Lock()
+	s.awaitSender(b, earlier != nil)
 	b.seal(s.bodies.lastID.Load())
 	s.next, s.running = newBatch(), b
 	b.err, b.started, s.unsynced = s.failure, time.Now(), !b.sync
@@ -252,10 +255,24 @@ func (s *Store) write(b, earlier *batch) {
 		}
 	}
 	s.mu.Lock()
-	s.running = nil
+	s.running, s.hadSends, s.wasShared = nil, b.admitted > 0, b.shared
 	s.tidyLater()
 	s.mu.Unlock()
 	close(b.done)
+}
+
+// awaitSender gives a sender that the latest batch has released some microseconds to join b. Otherwise
+// its sends would take turns with the deletes of its consumer, and each would wait for two syncs. A
+// timer would take too long. s.mu must be held.
+func (s *Store) awaitSender(b *batch, concurrent bool) {
+	if !b.sync || !s.hadSends || !concurrent && !s.wasShared {
+		return
+	}
+	for i, start := 0, time.Now(); b.admitted == 0 && i < 200 && time.Since(start) < 50*time.Microsecond; i++ {
+		s.mu.Unlock()
+		runtime.Gosched()
+		s.mu.Lock()
+	}
 }
 
 // fail stops the store, and returns the error of its calls. A queue may be locked.
