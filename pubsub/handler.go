@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
 	"runtime/debug"
 	"slices"
@@ -97,7 +96,7 @@ var errExit = errors.New("pubsub: the handler has ended its goroutine")
 
 // handle calls the handler. The state must not be locked.
 func (h *handlers) handle(l *lease) {
-	r, began, m := h.loop.report, l.began, *l.Message
+	r, began := h.loop.report, l.began
 	err := errExit
 	var f *failure
 	// Both run even if the handler or a hook calls runtime.Goexit.
@@ -118,32 +117,25 @@ func (h *handlers) handle(l *lease) {
 			err = unwrappable(err)
 			f = &failure{err: err, stopped: errors.Is(context.Cause(l.ctx), ErrStopped)}
 			if p, ok := errors.AsType[*PanicError](err); ok {
-				r.log(slog.LevelError, "handler panicked", l.Message, "panic", p.Value, "stack", string(p.Stack))
+				r.log(slog.LevelError, "handler panicked", l.original(), "panic", p.Value, "stack", string(p.Stack))
 			} else {
-				r.log(slog.LevelWarn, "handler failed", l.Message, "error", err)
+				r.log(slog.LevelWarn, "handler failed", l.original(), "error", err)
 			}
 			if r.Failed != nil {
-				r.Failed(m, err, h.loop.clock.read().sub(began))
+				r.Failed(*l.Message, err, h.loop.clock.read().sub(began))
 			}
 		}
 		if r.Handled != nil {
-			r.Handled(m, err, h.loop.clock.read().sub(began))
+			r.Handled(*l.Message, err, h.loop.clock.read().sub(began))
 		}
 	}()
-	m.Attributes = maps.Clone(m.Attributes) // so that the handler cannot change a dead letter
-	for name, a := range m.Attributes {
-		if a.BinaryValue != nil {
-			a.BinaryValue = slices.Clone(a.BinaryValue)
-			m.Attributes[name] = a
-		}
-	}
 	a := &attempt{Context: l.ctx, lease: l, loop: h.loop, handlers: h.most}
 	if d := h.leases.timeout; d > 0 {
 		var release func()
 		a.Context, a.timeout, release = withTimeout(l.ctx, l.ctx, d)
 		defer release()
 	}
-	err = h.handler(a, m)
+	err = h.handler(a, *l.Message)
 }
 
 // unwrappable returns err, or the panic of package errors if err has a nil pointer at some depth.
@@ -184,7 +176,7 @@ func (h *handlers) watch(now instant) {
 	case age >= h.warnAge:
 		h.warnAge = 2 * age
 		r.later(func() {
-			r.log(slog.LevelWarn, "handler runs far longer than others", oldest.Message, "age", age, "busy", busy, "of", h.most)
+			r.log(slog.LevelWarn, "handler runs far longer than others", oldest.original(), "age", age, "busy", busy, "of", h.most)
 		})
 	}
 }

@@ -29,7 +29,9 @@ var (
 // Only this file changes a lease. The method next has all its deadlines. Call schedule or enter
 // after changing a field.
 type lease struct {
-	*memsqs.Message
+	*memsqs.Message             // its Attributes belong to the handler: see original
+	attributes      []attribute // a copy of the map would cost a third more time for each message
+
 	set    *leases
 	ctx    context.Context // ends with the lease, the Grace or the handler
 	cancel context.CancelCauseFunc
@@ -60,6 +62,11 @@ type lease struct {
 	settling   bool // the answer to a call decides about the message, even after the deadline
 	inspecting bool // the outlook has been asked for
 	urgent     bool // must get its handler now, in spite of a pause, the Rate or a Batch
+}
+
+type attribute struct {
+	name string
+	memsqs.Attribute
 }
 
 type state uint8
@@ -126,6 +133,11 @@ func (s *leases) newLease(m *memsqs.Message, now instant, age, length, left, spe
 	l := &lease{Message: m, set: s, received: now, age: age, length: length, deadline: now.add(left), timeLeft: s.timeout}
 	l.limit = l.deadline.add(s.longest - length - spent)
 	l.ctx, l.cancel = context.WithCancelCause(s.report.ctx)
+	l.attributes = make([]attribute, 0, len(m.Attributes))
+	for name, a := range m.Attributes {
+		a.BinaryValue = slices.Clone(a.BinaryValue)
+		l.attributes = append(l.attributes, attribute{name, a})
+	}
 	return l
 }
 
@@ -250,6 +262,18 @@ func (l *lease) renewAt() instant {
 // abandoned reports whether the run lets the lease end.
 func (l *lease) abandoned() bool {
 	return l.overdue && (l.state == handling || l.state == blocked) || l.deadline >= l.limit
+}
+
+// original returns the message without the handler's changes. The state need not be locked.
+func (l *lease) original() *memsqs.Message {
+	m := *l.Message
+	if m.Attributes != nil {
+		m.Attributes = make(map[string]memsqs.Attribute)
+	}
+	for _, a := range l.attributes {
+		m.Attributes[a.name] = a.Attribute
+	}
+	return &m
 }
 
 // key returns what only one handler of a Consumer can have at a time.
@@ -406,7 +430,11 @@ func (l *lease) deleted(err error, now instant) {
 	case l.state == over:
 	case err == nil:
 		if l.end(0); r.Deleted != nil {
-			r.later(func() { r.Deleted(*l.Message) })
+			m := l.Message
+			if l.failure != nil { // the handler may still run
+				m = l.original()
+			}
+			r.later(func() { r.Deleted(*m) })
 		}
 	case err == errTryAgain:
 		l.enter(deleting)
@@ -457,7 +485,7 @@ func (l *lease) changed(c memsqs.VisibilityChange, err error, began, now instant
 	case err == nil && c.Failure != (memsqs.Failure{}):
 		l.end(now.add(c.Timeout))
 		if r.Released != nil {
-			r.later(func() { r.Released(*l.Message, c.Timeout) })
+			r.later(func() { r.Released(*l.original(), c.Timeout) })
 		}
 	case err == nil:
 		l.deadline, l.length = end, max(l.length, c.Timeout)
@@ -503,9 +531,9 @@ func (l *lease) lose(why error, now instant) {
 	err := fmt.Errorf("%w: %w", ErrLeaseLost, why)
 	l.cancel(err)
 	r.later(func() {
-		r.log(level, "lease lost", l.Message, "error", err)
+		r.log(level, "lease lost", l.original(), "error", err)
 		if r.LeaseLost != nil {
-			r.LeaseLost(*l.Message, err)
+			r.LeaseLost(*l.original(), err)
 		}
 	})
 }

@@ -33,7 +33,7 @@ func (p *policy) advance(now instant) {
 		var o *outlook
 		p.start(func() {
 			if o = p.outlook(q.lease); q.failure != nil {
-				p.decide(q.lease.Message, q.failure, o, left)
+				p.decide(q.lease.original(), q.failure, o, left)
 			}
 		}, func() { q.lease.answered(o, q.failure) })
 	}
@@ -98,7 +98,7 @@ func (p *policy) outlook(l *lease) *outlook {
 	o := &outlook{target: p.target, attempts: p.attempts}
 	receives := l.ReceiveCount
 	if l.DeadLetterSource != "" { // receives in another queue do not count (rule 15.14)
-		if earlier, _ := strconv.Atoi(l.Attributes[DeadLetterReceiveCount].StringValue); 0 < earlier && earlier < receives {
+		if earlier, _ := strconv.Atoi(l.original().Attributes[DeadLetterReceiveCount].StringValue); 0 < earlier && earlier < receives {
 			receives -= earlier
 		}
 	}
@@ -109,7 +109,7 @@ func (p *policy) outlook(l *lease) *outlook {
 			receives, o.expires = n, now.add(left)
 		}
 		if p.queue.embedded || !errors.Is(err, memsqs.ErrReceiptHandleIsInvalid) { // a wrapper can have its own handles
-			o.origin = &memsqs.Origin{Queue: q, Message: l.Message}
+			o.origin = &memsqs.Origin{Queue: q, Message: l.original()}
 		}
 	} else if restarted := l.DeadLetterSource != "" && l.SequenceNumber != ""; !restarted && !l.SentAt.IsZero() { // rule 15.6
 		// A message that seems to have come after its retention shows that the clocks differ.
