@@ -52,6 +52,9 @@
 //     used up a receive, as after a lost answer from a standard queue. So allow at least two.
 //   - If the process dies or the visibility timeout ends during a last attempt, the queue makes the
 //     dead letter itself, without [DeadLetterReason]. The Consumer reports a lost lease if it still runs.
+//   - The reason is missing, too, if an outage has kept the Consumer from reading the redrive policy.
+//   - A stop waits for a receive on a slow disk until a second after the Grace. After that, the
+//     messages have used up a receive.
 //   - A message with ten attributes, or of the largest size, has no room for a reason. The hook and
 //     the log still have the error.
 //   - A handler that never returns blocks its message and its FIFO group. The blocked message then

@@ -67,8 +67,9 @@ func (h *handlers) startWaiting(now instant) (next instant) {
 		}
 		if owner := h.owners[l.key()]; owner != l.owner {
 			l.follow(owner)
+			h.leases.advance(now) // l may be urgent by now
 		}
-		if l.state == blocked {
+		if l.state != waiting {
 			return false
 		}
 		allowed, more := h.throttle.allowance(h.rate, now)

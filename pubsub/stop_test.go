@@ -197,3 +197,18 @@ func TestDuplicatesDoNotProlongTheStop(t *testing.T) {
 		require.LessOrEqual(t, time.Since(j.start), (18+1+6)*time.Second)
 	})
 }
+
+func TestStopDuringAPauseTriesTheMessageOfAStalledHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := withDeadLetters(t, 2)
+		send(t, q, "a")
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Concurrency: 1, HandlerTimeout: time.Second, Handler: j.sleeper(2 * time.Minute)}
+		time.AfterFunc(40*time.Second, func() { c.Pause(time.Hour) })
+		stop := start(t, c)
+		j.until(t, 1)
+		runFor(t, c, time.Minute)
+		require.NoError(t, stop())
+		require.Equal(t, []string{"0 begins a", "120 begins a"}, j.lines)
+	})
+}

@@ -75,7 +75,13 @@ func (d *delivery) cutOff() bool {
 func (d *delivery) unlucky() bool {
 	w := d.life.w
 	if d.arrived == 0 {
-		return d.cutOff() || w.net.down(d.taken, d.taken, lost)
+		answered := d.taken
+		for _, o := range w.net.outages {
+			if o.fault == slow && o.from <= d.taken {
+				answered = max(answered, o.to)
+			}
+		}
+		return d.cutOff() || w.net.down(d.taken, answered, lost) || answered >= d.expires
 	}
 	ranOut := !d.is("released") && d.hiddenUntil <= d.ended && w.net.down(d.hiddenUntil-3*time.Second, d.hiddenUntil)
 	return d.cutOff() || ranOut || d.is("lost") && (w.net.down(d.ended-3*time.Second, d.ended) ||
@@ -210,7 +216,8 @@ func (w *world) checkReason(m *message) {
 		return
 	}
 	hooked := slices.ContainsFunc(m.deliveries, func(d *delivery) bool { return d.deadLettered != 0 })
-	if m.reason == "" && !(d.errorLogged && w.disturbed(d.taken, d.ended)) {
+	readsPolicy := w.kind == sdk && !w.consumerPolicy
+	if m.reason == "" && !((d.errorLogged || readsPolicy) && w.disturbed(d.taken, d.ended)) {
 		w.broken(3, "the dead letter of %v has no reason", d)
 	} else if m.reason != "" && !hooked && !w.disturbed(m.dead, m.dead) {
 		w.broken(3, "no hook was called for the dead letter of %v", d)
