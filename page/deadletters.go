@@ -90,7 +90,7 @@ func pattern(buffer []byte, reason string) []byte {
 			} else if n == 0 {
 				_, n = utf8.DecodeRuneInString(rest)
 			}
-			isValue = strings.ContainsAny(rest[:n], "0123456789@") || rest[0] == '/'
+			isValue = rest[0] == '/' || strings.ContainsFunc(rest[:n], func(r rune) bool { return '0' <= r && r <= '9' || r == '@' })
 		}
 		if isValue {
 			p = append(p, "…"...)
@@ -106,7 +106,13 @@ func pattern(buffer []byte, reason string) []byte {
 }
 
 // endsWord also reports the letters of Chinese, Japanese and Korean, which need no spaces.
-func endsWord(r rune) bool { return r <= ' ' || r >= 0x2e80 || strings.ContainsRune(`,:;=()[]{}"`, r) }
+func endsWord(r rune) bool {
+	switch r {
+	case ',', ':', ';', '=', '(', ')', '[', ']', '{', '}', '"':
+		return true
+	}
+	return r <= ' ' || r >= 0x2e80
+}
 
 // quotedLen returns the length of the quoted text at the start of s, or 0.
 func quotedLen(s string) int {

@@ -14,7 +14,7 @@ const (
 	maxNamed          = 3                  // stuck messages of a queue
 	minCounted        = 10_000             // messages among which to count blocked ones, at each update
 
-	// How long messages can stand still without a warning.
+	// Messages can stand still for these times without a warning.
 	maxIdle    = time.Minute     // if no receiver is at work
 	maxBusy    = 5 * time.Minute // if receivers have messages
 	maxBlocked = time.Hour       // if receives wait, or the visibility timeout is longer

@@ -173,8 +173,8 @@ func TestFailedAttempt(t *testing.T) {
 }
 
 // consume runs a Consumer whose handler takes the time in the body, until the test ends.
-func consume(t *testing.T, q memsqs.AnyQueue) {
-	c := pubsub.Consumer{Queue: q, Logger: slog.New(slog.DiscardHandler), Handler: func(_ context.Context, m memsqs.Message) error {
+func consume(t *testing.T, q memsqs.AnyQueue, timeout time.Duration) {
+	c := pubsub.Consumer{Queue: q, HandlerTimeout: timeout, Logger: slog.New(slog.DiscardHandler), Handler: func(_ context.Context, m memsqs.Message) error {
 		d, err := time.ParseDuration(m.Body)
 		select {
 		case <-time.After(d):
@@ -209,7 +209,7 @@ func TestStuckOrNot(t *testing.T) {
 	jobs := func(n int, group, body string, then time.Duration) func(T, Q) {
 		return func(t T, q Q) {
 			put(t, q, n, group, body)
-			consume(t, q)
+			consume(t, q, 0)
 			time.Sleep(then)
 		}
 	}
@@ -240,7 +240,7 @@ func TestStuckOrNot(t *testing.T) {
 		{"group hidden by hand", fifo, func(t T, q Q) {
 			put(t, q, 2, "a", "1s")
 			require.NoError(t, q.ChangeVisibility(t.Context(), q.Peek(1)[0].ReceiptHandle, 12*time.Hour))
-			consume(t, q)
+			consume(t, q, 0)
 			time.Sleep(2*time.Hour + time.Second)
 		}, "1 visible message, but none is being received.", ""},
 		{"stopped receiver", config{}, func(t T, q Q) {
@@ -280,7 +280,7 @@ func TestStuckOrNot(t *testing.T) {
 			put(t, q, 1, "", "1")
 		}, calm, ""},
 		{"senders that keep pace", config{Limit: &memsqs.Limit{MaxMessages: 1, Wait: true}}, func(t T, q Q) {
-			consume(t, q)
+			consume(t, q, 0)
 			put(t, q, 3, "", "1s")
 		}, calm, "sends fail or wait"},
 		{"batch of a group that moves", fifo, func(t T, q Q) {
@@ -315,5 +315,25 @@ func TestStuckOrNot(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// The warning stays when a Consumer loses the message of a hung handler, and receives it again.
+func TestHungHandlerStaysAProblem(t *testing.T) {
+	for _, timeout := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			q, err := memsqs.NewFIFOQueue(memsqs.Config{ContentBasedDeduplication: true})
+			require.NoError(t, err)
+			Record(q)
+			for _, body := range []string{"99h", "1s"} {
+				send(t, q, memsqs.SendInput{Body: body, GroupID: "a"})
+			}
+			consume(t, q, timeout)
+			time.Sleep(maxBusy)
+			for minute := range 13 * 60 {
+				time.Sleep(time.Minute + time.Millisecond)
+				require.NotEmpty(t, Handler{Queues: []memsqs.AnyQueue{q}}.load()[0].Problems(), "timeout %v, minute %d", timeout, minute)
+			}
+		})
 	}
 }
