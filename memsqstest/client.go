@@ -1,7 +1,10 @@
 package memsqstest
 
 import (
+	"context"
+	"log/slog"
 	"net/http"
+	"os"
 	"testing"
 
 	"github.com/memsqs/memsqs"
@@ -46,6 +49,8 @@ func HTTPClient(t testing.TB, queues ...memsqs.AnyQueue) *http.Client {
 // newServer returns a server for queues and topics.
 func newServer(opts sqshttp.Options, queues ...memsqs.AnyQueue) (*sqshttp.Server, error) {
 	opts.Region, opts.Account = region, account
+	// Only the log tells of a message that a topic drops. A server can outlive its test's own log.
+	opts.Logger = slog.New(withoutRequests{slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})})
 	server := sqshttp.NewServer(opts)
 	for _, q := range queues {
 		if err := server.Add(q); err != nil {
@@ -54,4 +59,14 @@ func newServer(opts sqshttp.Options, queues ...memsqs.AnyQueue) (*sqshttp.Server
 	}
 	_, err := snshttp.Serve(server)
 	return server, err
+}
+
+// withoutRequests leaves failed requests out of a server's log: their clients get the error.
+type withoutRequests struct{ slog.Handler }
+
+func (h withoutRequests) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "request" {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
 }

@@ -80,3 +80,22 @@ func TestServeInBubble(t *testing.T) {
 		require.Contains(t, output, "cannot run in a synctest bubble")
 	})
 }
+
+func TestDroppedMessageIsLogged(t *testing.T) {
+	output := inProcess(t, true, func() {
+		const topic = "&TopicArn=arn:aws:sns:us-east-1:000000000000:orders"
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "SendMessage", memsqstest.LostAnswer)
+		client := memsqstest.HTTPClient(t, q)
+		for _, action := range []string{
+			"SendMessage&QueueUrl=queue&MessageBody=a",
+			"CreateTopic&Name=orders",
+			"Subscribe&Protocol=sqs&Endpoint=arn:aws:sqs:us-east-1:000000000000:missing" + topic,
+			"Publish&Message=a" + topic,
+		} {
+			get(t.Context(), client, "http://localhost?Action="+action)
+		}
+	})
+	require.Regexp(t, "level=WARN.*missing", output)
+	require.NotContains(t, output, "LostAnswer")
+}
