@@ -57,3 +57,10 @@ func (f *watchedFile) syncData() error {
 		}
 	}
 }
+
+// diskSpace returns the size and the free bytes of the volume of f, or zeros if they are unknown.
+func diskSpace(f *os.File) (total, free int64) {
+	var s unix.Statfs_t
+	unix.Statfs(f.Name(), &s)
+	return int64(s.Blocks) * int64(s.Frsize), int64(s.Bavail) * int64(s.Frsize)
+}

@@ -25,7 +25,7 @@ import (
 //   - A message whose delete was acknowledged is gone.
 //   - Ids, receive counts, receipt handles and the order of message groups are as before.
 //
-// Every second process has a tiny BodyCache. DURABLE_KILLS is the number of kills.
+// Every second process has a tiny BodyCache, and half of them never wait for a sync. DURABLE_KILLS is the number of kills.
 func TestKill(t *testing.T) {
 	kills, _ := strconv.Atoi(cmp.Or(os.Getenv("DURABLE_KILLS"), fmt.Sprint(trials(4, 100))))
 	path := filepath.Join(t.TempDir(), "queues.db")
@@ -33,6 +33,7 @@ func TestKill(t *testing.T) {
 	for i := 0; i < kills || min(l.sends, l.receives, l.deletes, l.deadLetters) <= kills; i++ {
 		require.Less(t, i, kills+100, "the processes do too little")
 		l.cache = int64(i % 2 * tinyCache)
+		t.Setenv("KILL_ME_INTERVAL", []string{"0", "1h"}[i/2%2])
 		l.run(t, path)
 		l.check(t, path)
 	}
@@ -79,7 +80,8 @@ func useQueues(path string) {
 		}
 	}
 	cache, _ := strconv.ParseInt(os.Getenv("KILL_ME_CACHE"), 10, 64)
-	s, err := Open(path, Options{KeepInFlight: true, BodyCache: cache, walSize: 200 << 10}) // for many checkpoints
+	interval, _ := time.ParseDuration(os.Getenv("KILL_ME_INTERVAL"))
+	s, err := Open(path, Options{KeepInFlight: true, BodyCache: cache, SyncInterval: interval, WriteThrough: true, walSize: 200 << 10}) // for many checkpoints
 	must(err)
 	queues, err := openAll(s)
 	must(err)

@@ -39,6 +39,7 @@ type room struct {
 	reserve int64
 	free    int64 // for the WAL
 	spare   int64 // for new data: with the free pages of the file, and without the reserve
+	growth  int64 // is also kept out of spare; receives may have used half of it
 }
 
 func (r room) walSize() int64  { return r.reserve / 8 }
@@ -46,7 +47,7 @@ func (r room) stepRows() int64 { return max(4, r.free/4/rowInWAL) } // of one tr
 func (r room) short() bool     { return r.free < r.reserve/2 }
 
 // canGrow reports whether stored messages can grow by n bytes.
-func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4 }
+func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4+r.growth/2 && !r.short() }
 
 func (v *volume) room() room {
 	v.mu.Lock()
@@ -65,7 +66,8 @@ func (v *volume) room() room {
 	}
 	r.reserve = min(max(minReserve, cmp.Or(r.total, r.free)/4), maxReserve)
 	r.free += min(wal, r.walSize()) - promised
-	r.spare = min(r.free+v.unused.Load()-rowGrowth*v.messages.Load()-r.reserve, r.free-r.reserve/2)
+	r.growth = rowGrowth * v.messages.Load()
+	r.spare = min(r.free+v.unused.Load()-r.growth-r.reserve, r.free-r.reserve/2)
 	v.measured = time.Now()
 	return *r
 }

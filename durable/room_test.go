@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -20,7 +21,7 @@ import (
 )
 
 // onVolume runs the test in a process with a small volume of its own. f gets a path on that volume.
-func onVolume(t *testing.T, f func(path string)) {
+func onVolume(t *testing.T, mebibytes int, f func(path string)) {
 	if dir := childPath(); dir != "" {
 		f(filepath.Join(dir, "queues.db"))
 		return
@@ -30,7 +31,7 @@ func onVolume(t *testing.T, f func(path string)) {
 		require.Empty(t, os.Getenv("MEMSQS_CI"), "cannot mount a volume: %v %s", err, out)
 		t.Skipf("cannot mount a volume: %v %s", err, out)
 	}
-	mount := fmt.Sprintf(`mount -t tmpfs -o size=%dm tmpfs "$DURABLE_CHILD"; exec "$@"`, trials(2, 4))
+	mount := fmt.Sprintf(`mount -t tmpfs -o size=%dm tmpfs "$DURABLE_CHILD"; exec "$@"`, mebibytes)
 	if out := runChild(t, dir, "unshare", "-rm", "sh", "-ec", mount, "sh"); !strings.HasPrefix(out, "PASS") {
 		t.Fatal(out)
 	}
@@ -80,7 +81,7 @@ func drain(t *testing.T, q memsqs.AnyQueue) (n int) {
 func TestFullVolume(t *testing.T) {
 	for i, how := range []string{"drain", "purge", "remove", "expire", "redrive", "fail"} {
 		t.Run(how, func(t *testing.T) {
-			onVolume(t, func(path string) {
+			onVolume(t, trials(2, 4), func(path string) {
 				for j, size := range []int{2100, 10, 50_000}[:trials(1, 3)] {
 					opts := []Options{{}, {SyncInterval: time.Hour, BodyCache: 1}, {SyncInterval: time.Hour, WriteThrough: true}}[(i+j)%3]
 					freeRoom(t, path, how, size, opts)
@@ -89,6 +90,11 @@ func TestFullVolume(t *testing.T) {
 			})
 		})
 	}
+}
+
+// SQLite writes free pages to the WAL while it shrinks a file, if they exceed its cache.
+func TestShrinkOnFullVolume(t *testing.T) {
+	onVolume(t, 16, func(path string) { freeRoom(t, path, "expire", 2100, Options{}) })
 }
 
 func freeRoom(t *testing.T, path, how string, size int, opts Options) {
@@ -140,7 +146,7 @@ func freeRoom(t *testing.T, path, how string, size int, opts Options) {
 }
 
 func TestVolumeFullOfDeduplicationIDs(t *testing.T) {
-	onVolume(t, func(path string) {
+	onVolume(t, trials(2, 4), func(path string) {
 		clock := memsqs.NewManualClock(time.Now())
 		q := openIn(t, openStore(t, path, Options{}), memsqs.Config{Name: "jobs.fifo", Clock: clock})
 		in := memsqs.SendInput{Body: strings.Repeat("x", 100_000), GroupID: "g", DeduplicationID: "first"}
@@ -155,7 +161,7 @@ func TestVolumeFullOfDeduplicationIDs(t *testing.T) {
 }
 
 func TestVolumeIsShared(t *testing.T) {
-	onVolume(t, func(path string) {
+	onVolume(t, trials(2, 4), func(path string) {
 		require.NoError(t, os.WriteFile(path+".log", make([]byte, 300_000), 0o600))
 		_, first := openOrders(t, path, Options{})
 		_, second := openOrders(t, path+"2", Options{})
@@ -169,7 +175,7 @@ func TestVolumeIsShared(t *testing.T) {
 }
 
 func TestBackupWithoutRoom(t *testing.T) {
-	onVolume(t, func(path string) {
+	onVolume(t, trials(2, 4), func(path string) {
 		s, q := openOrders(t, path, Options{})
 		require.NoError(t, s.Backup(t.Context(), path+".small"))
 		sent := fillUp(t, q, 50_000)
@@ -187,7 +193,7 @@ func TestBackupWithoutRoom(t *testing.T) {
 
 // A long read keeps the WAL from starting again. Calls wait for it before the WAL fills the volume.
 func TestReaderOnFullVolume(t *testing.T) {
-	onVolume(t, func(path string) {
+	onVolume(t, trials(2, 4), func(path string) {
 		_, q := openOrders(t, path, Options{})
 		sent := fillUp(t, q, 50_000)
 		reader, err := connect(path, "ro")
@@ -201,5 +207,33 @@ func TestReaderOnFullVolume(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.NoError(t, reader.close())
 		require.Equal(t, sent-10, drain(t, q))
+	})
+}
+
+// With little room, a redrive and a purge take many transactions. A crash after each is harmless.
+func TestCrashBetweenSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n, frame = 10, 24 + 4096
+		path, opts := newPath(t), Options{noSync: true, BodyCache: 1}
+		s, q := openOrders(t, path, opts)
+		dead := openIn(t, s, memsqs.Config{Name: "dead"})
+		s.db.volume.latest = room{spare: 1 << 40} // which stays, because no time passes
+		fill(t, dead, n, 300)
+		filled := fileSize(t, path+"-wal")
+		require.NoError(t, errorOf(dead.Redrive(t.Context(), q, 0)))
+		moved := fileSize(t, path+"-wal")
+		require.NoError(t, q.Purge(t.Context()))
+		counts := make(map[int]bool)
+		for size := fileSize(t, path+"-wal"); size >= filled; size -= 3 * frame { // the smallest transaction
+			crashed := crash(t, path)
+			require.NoError(t, os.Truncate(crashed+"-wal", int64(size)))
+			s, q := openOrders(t, crashed, Options{noSync: true})
+			count := drain(t, q) + drain(t, openIn(t, s, memsqs.Config{Name: "dead"}))
+			require.True(t, count == n || size > moved)
+			counts[count] = true
+			requireNoOrphans(t, s)
+			require.NoError(t, s.Close())
+		}
+		require.Equal(t, map[int]bool{10: true, 6: true, 2: true, 0: true}, counts)
 	})
 }

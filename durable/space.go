@@ -61,12 +61,13 @@ func (d *database) shrink() error {
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	if free <= pages || min(free, all-free) > min(most, movePages) {
+	if free <= pages || min(free, all-free) > min(most, movePages) || free*d.pageSize > most*rowInWAL {
 		d.shrinking = free > pages
 		return d.exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages))
 	}
 	// An incremental vacuum searches all free pages for each one that it cuts off, which takes half
-	// a minute for a gigabyte. In mode 1, a commit cuts off all of them in one pass.
+	// a minute for a gigabyte. In mode 1, a commit cuts off all of them in one pass, but it can
+	// write each to the WAL.
 	if err := d.exec("PRAGMA auto_vacuum = 1; COMMIT"); err != nil {
 		return err
 	}

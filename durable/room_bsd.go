@@ -1,4 +1,4 @@
-//go:build linux || darwin || freebsd
+//go:build darwin || freebsd
 
 package durable
 
@@ -8,11 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskSpace returns the size and the free bytes of the volume of f, or zeros if they are unknown.
 func diskSpace(f *os.File) (total, free int64) {
 	var s unix.Statfs_t
-	if unix.Statfs(f.Name(), &s) != nil {
-		return 0, 0
-	}
+	unix.Statfs(f.Name(), &s)
 	return int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize)
 }
