@@ -1,17 +1,19 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
 	"strings"
 )
 
-// Users have applied these files, so never change one. Add a file and raise schemaVersion.
+// Users have applied these files, so never change one. Add a file and raise schemaVersion. That has
+// a price: older releases then refuse to start, and so does this one until the file is applied.
 //
 //go:embed schema
 var schema embed.FS
@@ -20,7 +22,8 @@ const schemaVersion = 1
 
 // Schema returns the SQL for the tables, for migration tools. The directories "sqlite" and
 // "postgres" have one file for each version, starting with "1_outbox.up.sql". Later releases only
-// add files. The names of all tables start with "memsqs_outbox".
+// add files. The names of all tables start with "memsqs_outbox". For the Namespace "mail", replace
+// that text by "mail_memsqs_outbox" everywhere.
 func Schema() fs.FS {
 	sub, _ := fs.Sub(schema, "schema") // fails only for a malformed path
 	return sub
@@ -32,39 +35,61 @@ type dialect struct {
 	hasTables string            // a query
 	inList    string            // a format
 	translate *strings.Replacer // a statement
+
+	// syncCommit is a true condition that makes its transaction wait for the disk at the commit.
+	syncCommit    string
+	readCommitted *sql.TxOptions // to see what was committed while a statement waited
 }
+
+// A rowID identifies a row. The id alone does not: a promoted standby or a restored backup gives
+// the ids of lost rows to new ones.
+type rowID struct{ id, createdAt int64 }
 
 // idIn returns a condition that is true for the given rows.
 //
 // The table is nearly empty most of the time. Then PostgreSQL gives prepared statements plans that
 // read all rows, and keeps them for a while when a backlog comes. So statements that change many
 // rows have their ids in the text, and no statement has a join, which would take quadratic time.
-func (d *dialect) idIn(ids []int64) string { return fmt.Sprintf(d.inList, idList(ids)) }
+func (d *dialect) idIn(rows ...rowID) string {
+	var both []byte
+	for _, r := range rows {
+		both = fmt.Appendf(both, ",'%d:%d'", r.id, r.createdAt)
+	}
+	return fmt.Sprintf(d.inList+` AND id || ':' || created_at IN (%s)`, idList(rows), both[1:])
+}
 
 // idList returns the ids with commas between them.
-func idList(ids []int64) string {
-	list, _ := json.Marshal(ids)
-	return string(list[1 : len(list)-1])
+func idList(rows []rowID) string {
+	var list []byte
+	for _, r := range rows {
+		list = strconv.AppendInt(append(list, ','), r.id, 10)
+	}
+	return string(list[1:])
 }
 
 // inParameter is true for the rows whose idList is $1. Queries use it instead of idIn, because
-// drivers cache each text of a query.
+// drivers cache each text of a query. The caller must compare created_at.
 const inParameter = `id = ANY (ARRAY(SELECT unnest(string_to_array($1, ',')::bigint[])))`
 
 var (
 	postgres = &dialect{
 		name:      "postgres",
-		hasTables: `SELECT to_regclass('memsqs_outbox_versions') IS NOT NULL`,
+		hasTables: `SELECT to_regclass($1) IS NOT NULL`,
 		inList:    `id = ANY ('{%s}')`,
 		translate: strings.NewReplacer(),
+		syncCommit: `CASE current_setting('synchronous_commit')
+			WHEN 'off' THEN set_config('synchronous_commit', 'on', TRUE) = 'on' ELSE TRUE END`,
+		readCommitted: &sql.TxOptions{Isolation: sql.LevelReadCommitted},
 	}
 	sqlite = &dialect{
-		name:      "sqlite",
-		hasTables: `SELECT count(*) FROM sqlite_master WHERE name = 'memsqs_outbox_versions'`,
-		inList:    `id IN (%s)`,
+		name:       "sqlite",
+		hasTables:  `SELECT count(*) FROM sqlite_master WHERE name = ?`,
+		inList:     `id IN (%s)`,
+		syncCommit: `TRUE`,
 		translate: strings.NewReplacer(
 			inParameter, "id IN (SELECT value FROM json_each('[' || ?1 || ']'))",
 			"= ANY (ARRAY(", "IN (SELECT * FROM (",
+			"json_array_elements_text($5::text::json)", "json_each(?5)",
 			"$", "?",
 			"FOR UPDATE SKIP LOCKED", "", // there is only one writer
 			"FOR SHARE", "",
@@ -90,17 +115,25 @@ func (b *Box) open(ctx context.Context) error {
 		b.opts.Logger.Warn("outbox: concurrent writes will fail with SQLITE_BUSY; set a busy_timeout, or call SetMaxOpenConns(1)")
 	}
 
+	table := strings.TrimPrefix(b.opts.Namespace+"_memsqs_outbox", "_")
+	b.table = table
+	if b.dialect == postgres {
+		if err := b.openPostgres(ctx); err != nil {
+			return err
+		}
+	}
+
 	version, err := b.version(ctx)
 	for err == nil && version < schemaVersion {
 		before, file := version, fmt.Sprintf("%s/%d_outbox.up.sql", b.dialect.name, version+1)
 		if b.opts.ManualMigration {
-			return fmt.Errorf("the tables have version %d, not %d; apply %s of outbox.Schema", version, schemaVersion, file)
+			return fmt.Errorf("the tables have version %d, not %d; apply %s of outbox.Schema, with names that start with %s", version, schemaVersion, file, table)
 		}
 		// PostgreSQL runs the script as one transaction. On SQLite, it can be repeated after a
 		// crash. A failure does not matter if another process has won the race to apply it.
 		script, failure := fs.ReadFile(Schema(), file)
 		if failure == nil {
-			_, failure = b.db.ExecContext(ctx, string(script))
+			_, failure = b.db.ExecContext(ctx, strings.ReplaceAll(string(script), "memsqs_outbox", table))
 		}
 		if version, err = b.version(ctx); version <= before {
 			return errors.Join(fmt.Errorf("cannot apply %s", file), failure, err)
@@ -112,11 +145,36 @@ func (b *Box) open(ctx context.Context) error {
 	return err
 }
 
+// openPostgres adds the schema to b.table, so that the search_path of a transaction does not matter.
+func (b *Box) openPostgres(ctx context.Context) error {
+	var first, found, syncCommit string
+	err := b.db.QueryRowContext(ctx, `SELECT coalesce(quote_ident(current_schema()), ''),
+		coalesce((SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass($1)), ''),
+		current_setting('synchronous_commit')`, b.table).Scan(&first, &found, &syncCommit)
+	switch {
+	case err != nil:
+		return err
+	case first == "":
+		return errors.New("no schema of the search_path exists; create one")
+	case found != "" && found != first && !b.opts.ManualMigration: // new tables would hide their rows
+		return fmt.Errorf("the table %s is in schema %s, but the search_path starts with %s; set a Namespace for an outbox of your own, or ManualMigration to use that one", b.table, found, first)
+	case syncCommit == "off":
+		b.opts.Logger.Warn("outbox: synchronous_commit is off, so a crash of the database can undo a transaction whose messages were sent")
+	}
+	b.table = cmp.Or(found, first) + "." + b.table
+	return nil
+}
+
+// translate adapts a statement to the database and the tables of b.
+func (b *Box) translate(statement string) string {
+	return strings.ReplaceAll(b.dialect.translate.Replace(statement), "memsqs_outbox", b.table)
+}
+
 // version returns the version of the tables, or 0 if there are none.
 func (b *Box) version(ctx context.Context) (version int, err error) {
 	var exist bool
-	if err = b.db.QueryRowContext(ctx, b.dialect.hasTables).Scan(&exist); exist {
-		err = b.db.QueryRowContext(ctx, `SELECT coalesce(max(version), 0) FROM memsqs_outbox_versions`).Scan(&version)
+	if err = b.db.QueryRowContext(ctx, b.dialect.hasTables, b.table+"_versions").Scan(&exist); exist {
+		err = b.db.QueryRowContext(ctx, b.translate(`SELECT coalesce(max(version), 0) FROM memsqs_outbox_versions`)).Scan(&version)
 	}
 	return version, err
 }
@@ -126,7 +184,7 @@ func (b *Box) exec(ctx context.Context, tx Tx, statement string, args ...any) (i
 	if tx == nil || tx == (*sql.Tx)(nil) {
 		return 0, errors.New("the transaction is nil; pass the *sql.DB if you have none")
 	}
-	result, err := tx.ExecContext(ctx, b.dialect.translate.Replace(statement), args...)
+	result, err := tx.ExecContext(ctx, b.translate(statement), args...)
 	if err != nil {
 		return 0, err
 	}
@@ -135,7 +193,7 @@ func (b *Box) exec(ctx context.Context, tx Tx, statement string, args ...any) (i
 
 // query returns a T for each row of a statement. The function fields says where the columns go.
 func query[T any](ctx context.Context, b *Box, fields func(*T) []any, statement string, args ...any) ([]T, error) {
-	rows, err := b.db.QueryContext(ctx, b.dialect.translate.Replace(statement), args...)
+	rows, err := b.db.QueryContext(ctx, b.translate(statement), args...)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package outbox_test
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"database/sql"
 	"errors"
@@ -27,11 +28,14 @@ import (
 
 func TestBadOptions(t *testing.T) {
 	for want, opts := range map[string]outbox.Options{
-		"PollInterval is -1ns":         {PollInterval: -1},
-		"Lease is 30ns":                {Lease: 30},
-		`queue "q" is nil`:             {Queues: queues{"q": nil}},
-		`name of a queue is ""`:        {Queues: queues{"": newQueue()}},
-		"apply sqlite/1_outbox.up.sql": {ManualMigration: true},
+		"PollInterval is -1ns":          {PollInterval: -1},
+		"Lease is 30ns":                 {Lease: 30},
+		`queue "q" is nil`:              {Queues: queues{"q": nil}},
+		`name of a queue is ""`:         {Queues: queues{"": newQueue()}},
+		`queue "p" is nil`:              {Queues: queues{"p": (*memsqs.Queue)(nil)}},
+		`Namespace is "a;b"`:            {Namespace: "a;b"},
+		"start with mail_memsqs_outbox": {Namespace: "mail", ManualMigration: true},
+		"apply sqlite/1_outbox.up.sql":  {ManualMigration: true},
 	} {
 		_, err := outbox.New(ctx, onSQLite(t).db, opts)
 		require.ErrorContains(t, err, want)
@@ -137,4 +141,25 @@ func TestDumpOfSchema1OpensWhole(t *testing.T) {
 			require.Equal(e, io.EOF, once(ctx, m.Message))
 		})
 	}
+}
+
+func TestTablesOfAnotherSchemaAreUsedOnlyOnRequest(t *testing.T) {
+	e, opts := onPostgres(t), outbox.Options{Queues: queues{"q": newQueue()}}
+	e.boxWith(opts)
+	own, schema := open(t, e.driver, e.source), `"It's $1 memsqs_outbox `+rand.Text()+`"`
+	own.db.SetMaxOpenConns(1)
+	own.exec(`CREATE SCHEMA ` + schema)
+	t.Cleanup(func() { own.exec(`DROP SCHEMA ` + schema + ` CASCADE`) })
+	own.exec(`SELECT set_config('search_path', $1 || ',' || current_schema(), FALSE)`, schema)
+	_, err := outbox.New(ctx, own.db, opts)
+	require.ErrorContains(t, err, "set a Namespace")
+
+	opts.ManualMigration = true
+	own.send(own.boxWith(opts), own.db, "shared")
+	opts.ManualMigration, opts.Namespace = false, strings.Repeat("n", 32)
+	box := own.boxWith(opts)
+	e.send(box, e.db, "through another search_path")
+	require.False(t, must(box.Cancel(ctx, e.db, "k")))
+	require.Equal(t, 1, e.count("memsqs_outbox"))
+	require.Equal(t, 1, e.count(schema+"."+opts.Namespace+"_memsqs_outbox"))
 }

@@ -2,6 +2,8 @@ package outbox
 
 import (
 	"context"
+	"encoding/json"
+	mathrand "math/rand/v2"
 	"slices"
 	"time"
 )
@@ -14,11 +16,12 @@ const (
 
 // A dueRow has the columns that decide whether a row is part of a round.
 type dueRow struct {
-	id, createdAt, sendAt int64
-	size                  int
-	group                 string
-	cancellable           bool
-	afterRefusal          bool // its FIFO group has a refused row
+	rowID
+	sendAt       int64
+	size         int
+	group        string
+	cancellable  bool
+	afterRefusal bool // its FIFO group has a refused row
 }
 
 // firstDue returns the first due rows in the order of sending.
@@ -31,12 +34,15 @@ func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
 			SELECT id, created_at, send_at, size, group_id, unique_key IS NOT NULL AND NOT taken,
 				$4 AND group_id IN (SELECT group_id FROM memsqs_outbox WHERE queue = $1 AND state = 'refused')
 			FROM memsqs_outbox WHERE queue = $1 AND state = 'waiting' AND ` + condition + `
+				AND (NOT $4 OR group_id NOT IN (SELECT value FROM json_array_elements_text($5::text::json)))
 			ORDER BY send_at, id LIMIT $3) AS list`
 	}
+	skipped, _ := json.Marshal(append([]string{}, r.turns.skipped...))
+	start := time.Now()
 	all, err := query(ctx, r.Box, func(d *dueRow) []any {
 		return []any{&d.id, &d.createdAt, &d.sendAt, &d.size, &d.group, &d.cancellable, &d.afterRefusal}
 	}, list(`send_at <= 0`)+` UNION ALL `+list(`send_at BETWEEN 1 AND $2`)+` ORDER BY send_at, id`,
-		r.name, time.Now().UnixMicro(), maxRows, isFIFO(r.queue))
+		r.name, start.UnixMicro(), maxRows, r.queue.FIFO, string(skipped))
 
 	n := slices.IndexFunc(all, func(d dueRow) bool { return d.sendAt > 0 })
 	if n < 0 {
@@ -44,11 +50,23 @@ func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
 	}
 	atOnce, scheduled := all[:n], all[n:]
 	var due []dueRow
-	for size := 0; len(due) < min(len(all), maxRows) && size < maxBytes; size += due[len(due)-1].size {
+	for len(due) < min(len(all), maxRows) {
 		if len(scheduled) == 0 || len(atOnce) > 0 && atOnce[0].createdAt < scheduled[0].sendAt {
 			due, atOnce = append(due, atOnce[0]), atOnce[1:]
 		} else {
 			due, scheduled = append(due, scheduled[0]), scheduled[1:]
+		}
+	}
+	if r.queue.FIFO {
+		if len(r.turns.skipped) > 0 {
+			r.due.notify() // even if this round is empty
+		}
+		due = r.turns.choose(due, time.Since(start))
+	}
+	size := 0
+	for i, d := range due {
+		if size += d.size; size >= maxBytes {
+			return due[:i+1], err
 		}
 	}
 	return due, err
@@ -60,16 +78,16 @@ func (r *relay) next(ctx context.Context) ([]row, error) {
 	if err != nil || len(due) == 0 {
 		return nil, err
 	}
-	var blocked, cancellable, wanted []int64
+	var blocked, cancellable, wanted, locked []rowID
 	for _, d := range due {
 		if d.afterRefusal {
-			blocked = append(blocked, d.id)
+			blocked = append(blocked, d.rowID)
 			continue
 		}
 		if d.cancellable {
-			cancellable = append(cancellable, d.id)
+			cancellable = append(cancellable, d.rowID)
 		}
-		wanted = append(wanted, d.id)
+		wanted = append(wanted, d.rowID)
 	}
 
 	// Blocked rows leave the index, so they cost later rounds nothing. FOR SHARE makes Retry and
@@ -83,19 +101,28 @@ func (r *relay) next(ctx context.Context) ([]row, error) {
 		return nil, err
 	}
 	loaded, err := query(ctx, r.Box, (*row).fields,
-		`SELECT id, `+messageColumns+` FROM memsqs_outbox WHERE `+inParameter+` AND (unique_key IS NULL OR taken)`, idList(wanted))
+		`SELECT id, created_at, `+messageColumns+` FROM memsqs_outbox WHERE `+inParameter+` AND (unique_key IS NULL OR taken)`, idList(wanted))
 
-	byID := make(map[int64]row, len(loaded))
+	byID := make(map[rowID]row, len(loaded))
 	for _, row := range loaded {
-		byID[row.id] = row
+		byID[row.rowID] = row
 	}
 	var rows []row
 	gap := make(map[string]bool) // the FIFO groups in which a row was skipped
 	for _, d := range due {
-		if row, ok := byID[d.id]; !ok {
-			gap[d.group] = isFIFO(r.queue)
+		if row, ok := byID[d.rowID]; !ok {
+			gap[d.group] = r.queue.FIFO
+			if d.cancellable {
+				locked = append(locked, d.rowID)
+			}
 		} else if !gap[d.group] {
 			rows = append(rows, row)
+		}
+	}
+	if len(locked) > 0 {
+		select {
+		case r.locked <- locked[mathrand.N(len(locked))]: // the first may be locked for hours
+		default:
 		}
 	}
 	return rows, err
@@ -103,12 +130,12 @@ func (r *relay) next(ctx context.Context) ([]row, error) {
 
 // update changes the given rows if they meet a condition. It skips rows that the application has
 // locked, for example with a Cancel that may still roll back.
-func (r *relay) update(ctx context.Context, ids []int64, change, condition string) error {
+func (r *relay) update(ctx context.Context, ids []rowID, change, condition string) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	n, err := r.exec(ctx, r.db, `UPDATE memsqs_outbox SET `+change+` WHERE id = ANY (ARRAY(
-		SELECT id FROM memsqs_outbox AS m WHERE `+r.dialect.idIn(ids)+` AND state <> 'refused' AND `+condition+` FOR UPDATE SKIP LOCKED))`)
+		SELECT id FROM memsqs_outbox AS m WHERE `+r.dialect.idIn(ids...)+` AND state <> 'refused' AND `+condition+` FOR UPDATE SKIP LOCKED))`)
 	if n > 0 {
 		r.changed.notify()
 	}

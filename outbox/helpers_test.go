@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/url"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	_ "github.com/lib/pq"
@@ -24,6 +27,8 @@ import (
 )
 
 var ctx = context.Background()
+
+var quiet = slog.New(slog.DiscardHandler)
 
 // The module internal/databases runs these tests once more with pgx.
 var postgresDriver = "postgres"
@@ -108,10 +113,16 @@ func (e env) boxWith(opts outbox.Options) *outbox.Box {
 }
 
 // run runs a Box until the test ends, or until stop is called.
-func (e env) run(box *outbox.Box) (stop func()) {
+func (e env) run(box *outbox.Box) (stop func()) { return e.start(box.Run) }
+
+func (e env) consume(q pubsub.Receiver, handler func(context.Context, memsqs.Message) error) (stop func()) {
+	return e.start((&pubsub.Consumer{Queue: q, Handler: handler, Backoff: pubsub.Constant(0), Logger: quiet}).Run)
+}
+
+func (e env) start(run func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { box.Run(ctx) })
+	running.Go(func() { run(ctx) })
 	stop = func() { cancel(); running.Wait() }
 	e.Cleanup(stop)
 	return stop
@@ -168,3 +179,27 @@ func (q hooked) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.
 	results, err := q.AnyQueue.SendBatch(ctx, in)
 	return results, cmp.Or(err, q.after(ctx))
 }
+
+// inBubble runs a test on SQLite with the clock of package synctest.
+func inBubble(t *testing.T, test func(env)) {
+	synctest.Test(t, func(t *testing.T) {
+		e := onSQLite(t)
+		e.db.SetMaxOpenConns(1)
+		test(e)
+	})
+}
+
+// awaitLock waits until a statement waits for tx on PostgreSQL.
+func (e env) awaitLock(tx *sql.Tx) {
+	var pid int
+	require.NoError(e, tx.QueryRow(`SELECT pg_backend_pid()`).Scan(&pid))
+	e.await("a lock", func() bool {
+		return e.count(fmt.Sprintf(`pg_stat_activity WHERE %d = ANY (pg_blocking_pids(pid))`, pid)) > 0
+	})
+}
+
+func logTo(w io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+func text(s string) memsqs.Attribute { return memsqs.Attribute{DataType: "String", StringValue: s} }

@@ -3,7 +3,14 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"database/sql"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -13,35 +20,117 @@ import (
 // keepHandled is how long Once remembers a message.
 const keepHandled = 45 * 24 * time.Hour
 
-// Once returns a Handler for a [pubsub.Consumer] with which each message changes the database
-// once. The Handler calls handle in a transaction that also records the message, and commits if
-// handle returns nil. For a recorded message it only returns nil, so the Consumer deletes it.
+// Once returns a Handler for a [pubsub.Consumer] with which each job changes the database once for
+// each queue that gets it. The Handler calls handle in a transaction that also records the job, and
+// commits if handle returns nil. For a recorded job it only returns nil, so the Consumer deletes
+// the message.
 //
 // Use tx for all work in the database, and do not commit it. Effects outside of tx, such as a mail,
 // can still happen twice. On SQLite, all other writers wait while handle runs.
 //
-// Each name has its own records, so keep the name when you change the program. A message is
-// recognised by its [IDAttribute], or else by its ID. [Box.Run] removes a record after 45 days.
-// That covers the longest retention three times: in the queue, as a dead letter, and after a redrive.
+// Two messages are the same job if they have the same [IDAttribute], body, group and attributes,
+// except for the IgnoreAttributes of [Options]. A message without an IDAttribute is recognised by
+// its ID. If handle forwards the attributes of its message, the new message is another job.
+//
+// Records belong to the given name and to the name of the Consumer's queue, so keep both when you
+// change the program. If the queue is not known, as without a Consumer, give each subscriber a name
+// of its own.
+//
+// [Box.Run] removes a record after 45 days. That covers the longest retention three times: in the
+// queue, as a dead letter, and after a redrive.
 func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m memsqs.Message) error) func(context.Context, memsqs.Message) error {
 	return func(ctx context.Context, m memsqs.Message) error {
 		if err := checkName("the name for Once", name); err != nil {
 			return err
 		}
-		id := cmp.Or(m.Attributes[IDAttribute].StringValue, m.ID)
+		attribute := m.Attributes[IDAttribute]
+		id := cmp.Or(attribute.StringValue, m.ID)
 		if err := checkName("the id of the message", id); err != nil {
 			return pubsub.Permanent(err)
 		}
-		return b.transact(ctx, nil, func(tx *sql.Tx) error {
-			// A concurrent delivery waits here until the first one commits or rolls back.
-			n, err := b.exec(ctx, tx, `INSERT INTO memsqs_outbox_handled (handler, message, handled_at)
-				VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`, name, id, time.Now().UnixMicro())
-			if n == 0 {
+		var effect string
+		queue := cmp.Or(m.DeadLetterSource, b.subscriber(ctx, name))
+		if attribute.StringValue != "" {
+			effect = b.digest(queue, m.GroupID, m.Body, m.Attributes)
+			// The label sets a follow-up job apart from this one, even if all else is equal. The
+			// value stays, because handlers use it as an idempotency key.
+			attribute.DataType = "String." + effect[:16]
+			m.Attributes = maps.Clone(m.Attributes)
+			m.Attributes[IDAttribute] = attribute
+		}
+		err := b.transact(ctx, nil, func(tx *sql.Tx) error {
+			if err := b.record(ctx, tx, name, id, effect); err != nil {
 				return wrap("record the message", err)
 			}
 			return handle(ctx, tx, m)
 		})
+		if !errors.Is(err, errDuplicate) {
+			return err
+		}
+		b.opts.Logger.DebugContext(ctx, "outbox: skipped a duplicate", "handler", name, "queue", queue, "id", id)
+		if queue == "" && effect != "" && !b.warned.Swap(true) {
+			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from a queue without a name; if several queues get the job, name them, or use different names for Once", "handler", name)
+		}
+		return nil
 	}
+}
+
+var errDuplicate = errors.New("the job has taken effect")
+
+// record stores an effect, or returns errDuplicate.
+//
+// The first record has only the name and the id. Release a900f03 reads and writes no other, so
+// alone it stands for all jobs with that id. Each effect has a second record.
+func (b *Box) record(ctx context.Context, tx Tx, name, id, effect string) error {
+	const insert = `INSERT INTO memsqs_outbox_handled (handler, message, handled_at) SELECT $1, $2, $3 WHERE `
+	now := time.Now().UnixMicro()
+	// A concurrent delivery waits here until the first one commits or rolls back.
+	n, err := b.exec(ctx, tx, insert+b.dialect.syncCommit+` ON CONFLICT DO NOTHING`, name, id, now)
+	if err == nil && effect != "" {
+		n, err = b.exec(ctx, tx, insert+`$4 OR EXISTS (SELECT 1 FROM memsqs_outbox_handled WHERE handler = $1)
+			ON CONFLICT DO NOTHING`, id+"\x1f"+name, effect, now, n > 0)
+	}
+	if n == 0 {
+		return cmp.Or(err, errDuplicate)
+	}
+	return nil
+}
+
+// subscriber names the queue whose message a handler has. Queues in process that have no name are
+// numbered. The first keeps the empty name, so a single one is recognised after a restart.
+func (b *Box) subscriber(ctx context.Context, handler string) string {
+	q := pubsub.QueueOf(ctx)
+	if name := q.Name(); name != "" || q.Local == nil {
+		return name
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := slices.IndexFunc(b.unnamed[handler], func(other memsqs.AnyQueue) bool { return memsqs.SameQueue(other, q.Local) })
+	if n < 0 {
+		n, b.unnamed[handler] = len(b.unnamed[handler]), append(b.unnamed[handler], q.Local)
+		if n == 1 {
+			b.opts.Logger.Warn("outbox: Once gets jobs from several queues without a name, and may confuse them after a restart; set Config.Name", "handler", handler)
+		}
+	}
+	return strings.Repeat("#", n)
+}
+
+// inTransit matches the attributes that a job gets on its way, as a dead letter or from tracing.
+var inTransit = regexp.MustCompile(`(?i)^(dead-letter-.*|traceparent|tracestate|baggage|b3|x-b3-.*|x-amzn-trace-id|uber-trace-id|uberctx-.*|ot-(tracer|baggage)-.*|sentry-trace|newrelic|_datadog|x-datadog-.*)$`)
+
+// digest identifies a job in a queue. It is stored, so never change it or inTransit.
+func (b *Box) digest(queue, group, body string, attributes map[string]memsqs.Attribute) string {
+	fields := []string{queue, cmp.Or(group, pubsub.DefaultGroup), body} // as in a FIFO queue for dead letters
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		if a := attributes[name]; !inTransit.MatchString(name) && !slices.Contains(b.opts.IgnoreAttributes, name) {
+			fields = append(fields, name, a.DataType, a.StringValue, string(a.BinaryValue))
+		}
+	}
+	hash := sha256.New()
+	for _, field := range fields {
+		fmt.Fprintf(hash, "%d:%s", len(field), field)
+	}
+	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }
 
 // RouteOnce combines [pubsub.Kind.Route] and [Box.Once]. The name of its records is "kind:" and

@@ -1,10 +1,15 @@
 package outbox_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"database/sql"
+	"fmt"
 	"io"
+	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +19,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestOnceCommitsOneOfManyDeliveries(t *testing.T) {
@@ -86,4 +92,69 @@ func TestRecordsAreRemovedAfter45Days(t *testing.T) {
 		e.await("the removal", func() bool { return e.count(`memsqs_outbox_handled WHERE handler = 'old'`) == 0 })
 		require.Equal(e, 1, e.count(`memsqs_outbox_handled`))
 	})
+}
+
+func TestDifferentWorkIsNoDuplicate(t *testing.T) {
+	onBoth(t, func(e env) {
+		var log strings.Builder
+		box := e.boxWith(outbox.Options{IgnoreAttributes: []string{"sent-at"}, Logger: logTo(&log)})
+		var got []memsqs.Message
+		once := box.Once("h", func(_ context.Context, _ *sql.Tx, m memsqs.Message) error { got = append(got, m); return nil })
+		runs := func(m memsqs.Message, attributes ...string) bool {
+			m.ID, m.Attributes = rand.Text(), maps.Clone(m.Attributes)
+			for _, name := range attributes {
+				m.Attributes[name] = text(rand.Text())
+			}
+			before := len(got)
+			require.NoError(e, once(ctx, m))
+			return len(got) > before
+		}
+		m := memsqs.Message{Body: "x", Attributes: map[string]memsqs.Attribute{outbox.IDAttribute: text("17")}}
+		require.True(e, runs(m))
+		require.Equal(e, "17", got[0].Attributes[outbox.IDAttribute].StringValue)
+		digest := fmt.Sprintf("%.16x", sha256.Sum256([]byte("0:7:default1:x9:outbox-id6:String2:170:")))
+		require.Equal(e, 1, e.count("memsqs_outbox_handled WHERE handler = '17\x1fh' AND message = '"+digest+"'"), "users have such records")
+		require.False(e, runs(m))
+		require.False(e, runs(m, pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount, "traceparent", "X-B3-SpanId", "sent-at"))
+		require.True(e, runs(m, "kind"))
+		require.True(e, runs(m, "kind"))
+		require.True(e, runs(memsqs.Message{Body: "y", Attributes: m.Attributes}))
+		require.True(e, runs(memsqs.Message{Body: "x", GroupID: "tenant", Attributes: m.Attributes}))
+		require.True(e, runs(got[0]), "the handler forwards its message")
+		require.False(e, runs(got[0]))
+		require.Equal(e, 3, strings.Count(log.String(), `level=DEBUG msg="outbox: skipped a duplicate"`))
+		require.Equal(e, 1, strings.Count(log.String(), "level=WARN"))
+	})
+}
+
+func TestDeadLetterIsAJobOfItsSource(t *testing.T) {
+	inBubble(t, func(e env) {
+		dead := must(memsqs.NewQueue(memsqs.Config{Name: "dead"}))
+		q := must(memsqs.NewQueue(memsqs.Config{Name: "q", DeadLetterQueue: dead, MaxReceiveCount: 1}))
+		box, effects := e.box(q), 0
+		once := box.Once("h", func(context.Context, *sql.Tx, memsqs.Message) error { effects++; return nil })
+		e.send(box, e.db, "x")
+		e.run(box)
+		e.consume(q, func(ctx context.Context, m memsqs.Message) error { return cmp.Or(once(ctx, m), io.EOF) })
+		e.await("the dead letter", func() bool { return dead.Stats().Messages == 1 })
+		e.consume(dead, once)
+		e.await("its handler", func() bool { return dead.Stats().Messages == 0 })
+		require.Equal(e, 1, effects)
+	})
+}
+
+func TestOnceWaitsForTheDisk(t *testing.T) {
+	e := onPostgres(t)
+	e.db.SetMaxOpenConns(1)
+	for setting, want := range map[string]string{"off": "on", "local": "local"} {
+		e.exec(`SET synchronous_commit = ` + setting)
+		var log strings.Builder
+		var got string
+		once := e.boxWith(outbox.Options{Logger: logTo(&log)}).Once("h", func(_ context.Context, tx *sql.Tx, _ memsqs.Message) error {
+			return tx.QueryRow(`SHOW synchronous_commit`).Scan(&got)
+		})
+		require.NoError(t, once(ctx, memsqs.Message{ID: setting}))
+		require.Equal(t, want, got)
+		require.Equal(t, setting == "off", strings.Contains(log.String(), "synchronous_commit"))
+	}
 }

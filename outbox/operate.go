@@ -63,6 +63,29 @@ func (b *Box) Report(ctx context.Context, report func(queue string, waiting, due
 	return err
 }
 
+// watchUnserved logs the queues and series that have had due rows for a minute, and that neither
+// this Box nor the owner of a lease serves. It returns when ctx is done.
+func (b *Box) watchUnserved(ctx context.Context) {
+	for wait(ctx, nil, time.Minute); ctx.Err() == nil; wait(ctx, nil, max(10*time.Minute, b.opts.PollInterval)) {
+		// The recursion reads one entry of the index for each queue.
+		late, err := query(ctx, b, func(name *string) []any { return []any{name} }, `
+			WITH RECURSIVE q(name) AS (SELECT CAST('' AS TEXT) UNION ALL
+				SELECT (SELECT min(queue) FROM memsqs_outbox WHERE state = 'waiting' AND queue > name) FROM q WHERE name IS NOT NULL)
+			SELECT name FROM q WHERE name NOT IN (SELECT queue FROM memsqs_outbox_leases WHERE renewed_at + duration > $1)
+			AND (SELECT id FROM memsqs_outbox WHERE state = 'waiting' AND queue = name AND send_at <= $1 AND created_at <= $1
+				ORDER BY send_at LIMIT 1) IS NOT NULL`, time.Now().Add(-time.Minute).UnixMicro())
+		if err != nil && ctx.Err() == nil {
+			b.opts.Logger.Warn("outbox: cannot read the database", "error", err)
+		}
+		b.mu.Lock()
+		late = slices.DeleteFunc(late, func(name string) bool { return b.opts.Queues[name] != nil || b.series[name] != nil })
+		b.mu.Unlock()
+		for _, name := range late {
+			b.opts.Logger.Warn("outbox: no process sends these due messages; add the queue to Options.Queues, or repeat or cancel the series", "queue", name)
+		}
+	}
+}
+
 // A Refusal is a message that its queue has refused, for example because the queue has a smaller
 // size limit than [Box.Send] could know.
 type Refusal struct {
@@ -74,7 +97,8 @@ type Refusal struct {
 }
 
 // Refused returns the oldest refused messages, at most limit. Each stays in the database, and
-// blocks its FIFO group, until you call [Box.Retry] or [Box.Discard].
+// blocks its FIFO group, until you call [Box.Retry] or [Box.Discard]. Call them on the same
+// Box: it notices if a failover has given a listed id to another message.
 func (b *Box) Refused(ctx context.Context, limit int) ([]Refusal, error) {
 	if limit < 1 {
 		return nil, invalid("the limit is %d; it must be positive", limit)
@@ -85,11 +109,14 @@ func (b *Box) Refused(ctx context.Context, limit int) ([]Refusal, error) {
 	}
 	rows, err := query(ctx, b, func(r *refusedRow) []any { return append(r.fields(), &r.Queue, &r.Key, &r.Reason) },
 		// With a plain ORDER BY id, SQLite reads the whole table.
-		`SELECT id, `+messageColumns+`, queue, coalesce(unique_key, ''), error
+		`SELECT id, created_at, `+messageColumns+`, queue, coalesce(unique_key, ''), error
 		FROM memsqs_outbox WHERE state = 'refused' ORDER BY +id LIMIT $1`, limit)
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	var refusals []Refusal
 	for _, r := range rows {
 		r.decode() // if it fails, Reason says so
+		b.listed[r.id] = r.rowID
 		r.ID, r.Message = r.id, r.in
 		refusals = append(refusals, r.Refusal)
 	}
@@ -113,14 +140,13 @@ func (b *Box) Discard(ctx context.Context, id int64) (bool, error) {
 // resolve applies a change to a refused row, and unblocks its group.
 func (b *Box) resolve(ctx context.Context, id int64, change string) (bool, error) {
 	defer b.changed.notify()
-	var opts sql.TxOptions
-	if b.dialect == postgres {
-		opts.Isolation = sql.LevelReadCommitted // to see rows that were blocked while the change waited
-	}
-	err := b.transact(ctx, &opts, func(tx *sql.Tx) error {
+	b.mu.Lock()
+	row, listed := b.listed[id]
+	b.mu.Unlock()
+	err := b.transact(ctx, b.dialect.readCommitted, func(tx *sql.Tx) error {
 		var queue, group string
-		change = b.dialect.translate.Replace(change + ` WHERE id = $1 AND state = 'refused' RETURNING queue, group_id`)
-		if err := tx.QueryRowContext(ctx, change, id).Scan(&queue, &group); err != nil {
+		change = b.translate(change + ` WHERE id = $1 AND ($2 OR created_at = $3) AND state = 'refused' RETURNING queue, group_id`)
+		if err := tx.QueryRowContext(ctx, change, id, !listed, row.createdAt).Scan(&queue, &group); err != nil {
 			return err
 		}
 		_, err := b.exec(ctx, tx, `UPDATE memsqs_outbox SET state = 'waiting' WHERE state = 'blocked' AND queue = $1 AND group_id = $2`, queue, group)

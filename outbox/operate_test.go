@@ -2,8 +2,10 @@ package outbox_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,6 +29,7 @@ func TestRefusedMessageBlocksNothingInAStandardQueue(t *testing.T) {
 }
 
 func TestDiscardWhileRowsAreBeingBlocked(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(e env) {
 		q := must(memsqs.NewFIFOQueue(memsqs.Config{MaxMessageSize: 1024}))
 		box, lenient := e.boxWith(outbox.Options{Queues: queues{"q": q}, PollInterval: time.Millisecond}), e.box(newFIFOQueue())
@@ -41,5 +44,43 @@ func TestDiscardWhileRowsAreBeingBlocked(t *testing.T) {
 			return q.Stats().Messages == 40
 		})
 		require.IsIncreasing(e, bodies(q, ""))
+	})
+}
+
+func TestDiscardSparesARowWithAReusedID(t *testing.T) {
+	onBoth(t, func(e env) {
+		box := e.box(newQueue())
+		refuse := func() {
+			e.send(box, e.db, "x")
+			e.exec(`UPDATE memsqs_outbox SET state = 'refused'`)
+		}
+		refuse()
+		id := must(box.Refused(ctx, 1))[0].ID
+		e.loseRows()
+		refuse()
+		require.False(e, must(box.Discard(ctx, id)))
+		require.Equal(e, id, must(box.Refused(ctx, 1))[0].ID)
+		require.True(e, must(box.Discard(ctx, id)))
+	})
+}
+
+func TestDueRowsThatNobodyServesAreLogged(t *testing.T) {
+	onBoth(t, func(e env) {
+		synctest.Test(e.T, func(t *testing.T) {
+			e, q := open(t, e.driver, e.source), newQueue()
+			e.db.SetMaxOpenConns(1)
+			former := e.boxWith(outbox.Options{Queues: queues{"former": q, "later": q, "leased": q}})
+			require.NoError(t, former.Send(ctx, e.db, "former", message("x")))
+			require.NoError(t, former.Send(ctx, e.db, "leased", message("x")))
+			require.NoError(t, former.SendAt(ctx, e.db, "later", message("x"), time.Now().Add(time.Hour), ""))
+			require.NoError(t, former.Repeat(ctx, "removed", "later", message("x"), every(time.Second)))
+			time.Sleep(time.Minute)
+			e.exec(`INSERT INTO memsqs_outbox_leases VALUES ('leased', 'other', $1, 60000000)`, time.Now().UnixMicro())
+			var log strings.Builder
+			stop := e.run(e.boxWith(outbox.Options{Logger: logTo(&log)}))
+			time.Sleep(2 * time.Minute)
+			stop()
+			require.Equal(t, []string{"queue=former", "queue=series:removed"}, regexp.MustCompile(`queue=.*`).FindAllString(log.String(), -1), log.String())
+		})
 	})
 }

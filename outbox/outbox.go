@@ -12,6 +12,14 @@
 //
 // After a crash or a lost answer, a queue can get a message twice. [Box.Once] ignores the second.
 //
+// # Identities
+//
+//   - An outbox is a database, a schema and a Namespace. Keys, series and the names of queues and
+//     handlers belong to one outbox.
+//   - A row is its id and the microsecond of its creation. After a failover, ids are used again.
+//   - A job is its [IDAttribute] and its content. Handlers and topics copy the attribute.
+//   - An effect is a job, the queue that has delivered it, and the name for [Box.Once].
+//
 // # SQLite
 //
 // Run writes to the database while your program does. So connections must wait for each other,
@@ -27,10 +35,15 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -47,6 +60,16 @@ type Options struct {
 	// the disk of a durable queue that has a SyncInterval.
 	Queues map[string]pubsub.Sender
 
+	// Namespace gives a service its own outbox in a shared database: with "mail", the names of the
+	// tables start with "mail_memsqs_outbox". It has up to 32 characters of a-z, 0-9 and _, and
+	// starts with a letter. Empty means the tables without a prefix.
+	Namespace string
+
+	// IgnoreAttributes names the attributes that can differ between two copies of a job, such as a
+	// timestamp that your wrapper adds at each send. [Box.Once] does not compare them. It always
+	// ignores the attributes of dead letters and of the common formats for traces.
+	IgnoreAttributes []string
+
 	// PollInterval is how often Run looks for messages of other processes, with one query. Run
 	// looks sooner after a send through the same Box, and when a scheduled message is due. Zero
 	// means 50 milliseconds.
@@ -54,7 +77,8 @@ type Options struct {
 
 	// Lease is how long the messages for a queue wait if a process dies while it sends to that
 	// queue, at least 10 milliseconds. Zero means 10 seconds. If the clocks of two processes differ
-	// by more than half of it, both may send the same message.
+	// by more than half of it, both may send the same message. If the calls of a process hang,
+	// another one takes over within three leases.
 	Lease time.Duration
 
 	// ManualMigration keeps New from creating or changing tables. Apply [Schema] yourself.
@@ -70,11 +94,25 @@ type Box struct {
 	db      *sql.DB
 	dialect *dialect
 	opts    Options // with defaults
-	changed signal  // there may be due rows soon
+	queues  map[string]pubsub.Description
+	table   string // the name of memsqs_outbox with schema and namespace
+
+	changed  signal      // there may be due rows soon
+	repeated signal      // there is a new series
+	locked   chan rowID  // due rows whose key a transaction has locked
+	warned   atomic.Bool // of a duplicate from a queue without a name
+
+	mu      sync.Mutex                   // guards the maps
+	series  map[string]*series           // by key
+	unnamed map[string][]memsqs.AnyQueue // by the name for Once
+	listed  map[int64]rowID              // by Refused
 }
 
 // New returns the outbox in db, which is SQLite 3.38 or later, or PostgreSQL. It creates the
 // tables of [Schema] if they are missing, and refuses tables of a newer version.
+//
+// On PostgreSQL, the tables belong into the first schema of the search_path. Tables in a later
+// schema may be those of another service, so New accepts them only with ManualMigration.
 func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 	switch {
 	case db == nil:
@@ -83,9 +121,12 @@ func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 		return nil, invalid("PollInterval is %v; it must be positive, or 0 for 50ms", opts.PollInterval)
 	case opts.Lease != 0 && opts.Lease < 10*time.Millisecond:
 		return nil, invalid("Lease is %v; it must be at least 10ms, or 0 for 10s", opts.Lease)
+	case !validNamespace.MatchString(opts.Namespace):
+		return nil, invalid("Namespace is %.64q; it must start with a letter, and have up to 32 characters of a-z, 0-9 and _", opts.Namespace)
 	}
+	queues := make(map[string]pubsub.Description)
 	for name, q := range opts.Queues {
-		if q == nil {
+		if queues[name] = pubsub.Describe(q); errors.Is(queues[name].Err(), memsqs.ErrMissingParameter) {
 			return nil, invalid("queue %q is nil", name)
 		}
 		if err := checkName("the name of a queue", name); err != nil {
@@ -93,16 +134,23 @@ func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 		}
 	}
 	opts.Queues = maps.Clone(opts.Queues)
+	opts.IgnoreAttributes = slices.Clone(opts.IgnoreAttributes)
 	opts.PollInterval = cmp.Or(opts.PollInterval, 50*time.Millisecond)
 	opts.Lease = cmp.Or(opts.Lease, 10*time.Second)
 	opts.Logger = cmp.Or(opts.Logger, slog.Default())
 
-	b := &Box{db: db, opts: opts, changed: make(signal, 1)}
+	b := &Box{
+		db: db, opts: opts, queues: queues,
+		changed: make(signal, 1), repeated: make(signal, 1), locked: make(chan rowID),
+		series: make(map[string]*series), unnamed: make(map[string][]memsqs.AnyQueue), listed: make(map[int64]rowID),
+	}
 	if err := b.open(ctx); err != nil {
 		return nil, fmt.Errorf("outbox: %w", err)
 	}
 	return b, nil
 }
+
+var validNamespace = regexp.MustCompile(`^([a-z][a-z0-9_]{0,31})?$`)
 
 // checkName refuses a text that a database cannot store in an index.
 func checkName(what, s string) error {

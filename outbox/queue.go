@@ -11,44 +11,27 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-func isFIFO(q pubsub.Sender) bool {
-	f, ok := q.(interface{ FIFO() bool })
-	return ok && f.FIFO()
-}
-
-// configOf returns the configuration of a queue in process, or else the defaults of Amazon SQS.
-func configOf(q pubsub.Sender) memsqs.Config {
-	switch q := q.(type) {
-	case interface{ Config() memsqs.Config }:
-		return q.Config()
-	case interface{ Unwrap() pubsub.Sender }:
-		return configOf(q.Unwrap())
-	}
-	return memsqs.Config{}
-}
-
 // exceedsLimit reports whether q has no room for a message even when it is empty.
-func exceedsLimit(q pubsub.Sender, in memsqs.SendInput) bool {
-	l := configOf(q).Limit
+func exceedsLimit(q pubsub.Description, in memsqs.SendInput) bool {
+	l := q.Config().Limit
 	return l != nil && l.MaxBytes > 0 && in.Size() > l.MaxBytes
 }
 
 // isRefusal reports whether err blames the message, and not the state of the queue.
-func isRefusal(q pubsub.Sender, in memsqs.SendInput, err error) bool {
-	return errors.Is(err, memsqs.ErrInvalidParameterValue) || errors.Is(err, memsqs.ErrMissingParameter) ||
-		errors.Is(err, memsqs.ErrInvalidMessageContents) || errors.Is(err, memsqs.ErrQueueFull) && exceedsLimit(q, in)
+func isRefusal(q pubsub.Description, in memsqs.SendInput, err error) bool {
+	return q.Judge(err) == pubsub.BadMessage || errors.Is(err, memsqs.ErrQueueFull) && exceedsLimit(q, in)
 }
 
 // check returns the error with which q would refuse a message. It sends the message to an empty
 // queue with the same limits, so the rules stay in package memsqs.
-func check(ctx context.Context, name string, q pubsub.Sender, in memsqs.SendInput) (err error) {
-	cfg := memsqs.Config{Name: name, MaxMessageSize: configOf(q).MaxMessageSize}
+func check(ctx context.Context, name string, q pubsub.Description, in memsqs.SendInput) (err error) {
+	cfg := memsqs.Config{Name: name, MaxMessageSize: q.Config().MaxMessageSize}
 	if exceedsLimit(q, in) {
 		detail := fmt.Sprintf("the message has %d bytes, which is more than the MaxBytes of the queue's Limit", in.Size())
 		return &memsqs.Error{Code: memsqs.ErrInvalidParameterValue, Queue: name, Detail: detail}
 	}
 	var trial memsqs.AnyQueue
-	if isFIFO(q) {
+	if q.FIFO {
 		in.DeduplicationID = deduplicationID(in)
 		trial, err = memsqs.NewFIFOQueue(cfg)
 	} else {
@@ -72,13 +55,13 @@ func deduplicationID(in memsqs.SendInput) string {
 const maxCalls = 16
 
 // publish tries once to send the rows, and returns the error of each.
-func publish(ctx context.Context, q pubsub.Sender, rows []row) []error {
+func publish(ctx context.Context, q pubsub.Sender, fifo bool, rows []row) []error {
 	type part struct {
 		messages []memsqs.SendInput
 		indexes  []int // in rows
 	}
 	var parts [maxCalls]part
-	fifo, groups := isFIFO(q), make(map[string]int)
+	groups := make(map[string]int)
 	for i, r := range rows {
 		n := i // ten neighbours make a batch, and a FIFO group stays in one part
 		if fifo {
@@ -110,17 +93,4 @@ func publish(ctx context.Context, q pubsub.Sender, rows []row) []error {
 	}
 	calls.Wait()
 	return errs
-}
-
-// flush waits until the messages that q has accepted are safe. A durable queue with a SyncInterval
-// accepts them before they are on disk.
-func flush(ctx context.Context, q pubsub.Sender) error {
-	for _, j := range configOf(q).Journals {
-		if f, ok := j.(interface{ Flush(context.Context) error }); ok {
-			if err := f.Flush(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

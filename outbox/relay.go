@@ -20,7 +20,8 @@ import (
 type relay struct {
 	*Box
 	name  string
-	queue pubsub.Sender
+	queue pubsub.Description
+	turns turns // of FIFO groups
 	due   signal
 
 	owner   string    // of the lease
@@ -28,7 +29,7 @@ type relay struct {
 
 	// sent are the rows that the queue has accepted. They are kept until they are deleted, so a
 	// database that refuses writes does not flood the queue with copies.
-	sent []int64
+	sent []rowID
 }
 
 func (r *relay) run(ctx context.Context) {
@@ -45,6 +46,7 @@ func (r *relay) run(ctx context.Context) {
 				return
 			}
 		}
+		start := time.Now()
 		switch err := r.round(dbCtx, sendCtx); err {
 		case nil:
 			failures = 0
@@ -55,11 +57,19 @@ func (r *relay) run(ctx context.Context) {
 			r.opts.Logger.Warn("outbox: cannot move messages now", "queue", r.name, "error", err)
 			r.release(dbCtx) // another process may be able to reach the queue
 			failures++
-			wait(ctx, nil, backoff(failures))
+			pause := backoff(failures)
+			if time.Since(start) >= min(r.opts.Lease/10, sendTime) {
+				pause += r.opts.Lease / 5 // the others have found the lease taken, so let them look again
+			}
+			wait(ctx, nil, pause)
 			r.due.notify()
 		}
 	}
 }
+
+// maxLeases is how long calls to the queue can keep the lease. It leaves another process the time
+// to take over within three leases.
+const maxLeases = 2.7
 
 // round moves the first due rows. An error of the queue counts only if it has accepted none.
 func (r *relay) round(ctx, sendCtx context.Context) error {
@@ -77,30 +87,35 @@ func (r *relay) round(ctx, sendCtx context.Context) error {
 	}
 	for i := range rows {
 		if err := rows[i].decode(); err != nil {
-			return r.refuse(ctx, rows[i].id, err)
+			return r.refuse(ctx, rows[i].rowID, err)
 		}
 	}
 
-	sendCtx, cancel = context.WithTimeout(sendCtx, stepTime)
+	sendCtx, cancel = context.WithTimeout(sendCtx, sendTime)
 	defer cancel()
 	var errs []error
-	done := make(signal)
+	done, start := make(signal), time.Now()
 	go func() {
 		defer close(done)
-		errs = publish(sendCtx, r.queue, rows)
+		errs = publish(sendCtx, r.opts.Queues[r.name], r.queue.FIFO, rows)
 	}()
-	for !wait(context.Background(), done, r.opts.Lease/5) {
-		r.renew(ctx) // the next round notices a failure
+	for !wait(context.Background(), done, r.opts.Lease/10) {
+		if time.Since(start).Seconds() < maxLeases*r.opts.Lease.Seconds() {
+			r.renew(ctx) // the next round notices a failure
+		} else {
+			r.release(ctx)
+		}
 	}
+	r.turns.sent(time.Since(start))
 
 	var failure error
 	for i, err := range errs {
 		switch {
 		case err == nil:
-			r.sent = append(r.sent, rows[i].id)
+			r.sent = append(r.sent, rows[i].rowID)
 		case errors.Is(err, pubsub.ErrHeldBack):
 		case isRefusal(r.queue, rows[i].in, err):
-			failure = cmp.Or(failure, r.refuse(ctx, rows[i].id, err))
+			failure = cmp.Or(failure, r.refuse(ctx, rows[i].rowID, err))
 		default:
 			failure = err
 		}
@@ -116,12 +131,12 @@ func (r *relay) deleteSent(ctx context.Context) error {
 	if len(r.sent) == 0 {
 		return nil
 	}
-	if err := flush(ctx, r.queue); err != nil {
+	if err := r.queue.Flush(ctx); err != nil {
 		r.sent = nil // the queue may have lost them
 		return err
 	}
 	// A row that another relay has marked as refused must stay, because rows may wait behind it.
-	if _, err := r.exec(ctx, r.db, `DELETE FROM memsqs_outbox WHERE `+r.dialect.idIn(r.sent)+` AND state <> 'refused'`); err != nil {
+	if _, err := r.exec(ctx, r.db, `DELETE FROM memsqs_outbox WHERE `+r.dialect.idIn(r.sent...)+` AND state <> 'refused'`); err != nil {
 		return err
 	}
 	r.sent = nil
@@ -130,10 +145,10 @@ func (r *relay) deleteSent(ctx context.Context) error {
 }
 
 // refuse sets a row aside until an operator retries or discards it.
-func (r *relay) refuse(ctx context.Context, id int64, reason error) error {
-	r.opts.Logger.Error("outbox: a message is refused; it waits for Retry or Discard", "queue", r.name, "id", id, "error", reason)
+func (r *relay) refuse(ctx context.Context, row rowID, reason error) error {
+	r.opts.Logger.Error("outbox: a message is refused; it waits for Retry or Discard", "queue", r.name, "id", row.id, "error", reason)
 	text := strings.ToValidUTF8(strings.ReplaceAll(reason.Error(), "\x00", "?"), "?")
-	_, err := r.exec(ctx, r.db, `UPDATE memsqs_outbox SET state = 'refused', error = $1 WHERE id = $2`, text, id)
+	_, err := r.exec(ctx, r.db, `UPDATE memsqs_outbox SET state = 'refused', error = $1 WHERE `+r.dialect.idIn(row), text)
 	r.changed.notify()
 	return err
 }

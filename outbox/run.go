@@ -13,16 +13,19 @@ import (
 )
 
 const (
-	firstPoll = 4 * time.Millisecond // after a send
-	stepTime  = 30 * time.Second     // for each step of Run; far less than deduplication lasts
-	stopTime  = 2 * time.Second      // at a stop, for the last sends, and once more to record them
+	firstPoll  = 4 * time.Millisecond // after a send
+	stepTime   = 30 * time.Second     // for each step of Run; far less than deduplication lasts
+	sendTime   = 26 * time.Second     // for the calls of a round; ends before a default lease is given up
+	maxBackoff = 5 * time.Second
+	stopTime   = 2 * time.Second // at a stop, for the last sends, and once more to record them
 )
 
-var backoff = pubsub.Exponential(50*time.Millisecond, 5*time.Second)
+var backoff = pubsub.Exponential(50*time.Millisecond, maxBackoff)
 
 // Run moves due messages to their queues, and removes old records of [Box.Once]. It logs the
 // errors of the database and of the queues, and tries again. A queue that is down or full does not
-// hold up the others. Rows for queues that are not in [Options] stay in the database.
+// hold up the others. Rows for queues that are not in [Options] stay in the database, and Run
+// logs them if no other process sends them.
 //
 // When ctx is done, Run takes up to four seconds to finish its sends, and returns nil. Close the
 // queues and the database after that.
@@ -32,9 +35,12 @@ func (b *Box) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { b.prune(ctx) })
+	running.Go(func() { b.runSeries(ctx) })
+	running.Go(func() { b.takeLocked(ctx) })
+	running.Go(func() { b.watchUnserved(ctx) })
 	due := make(map[string]signal)
-	for name, q := range b.opts.Queues {
-		r := &relay{Box: b, name: name, queue: q, owner: rand.Text(), due: make(signal, 1)}
+	for name, q := range b.queues {
+		r := &relay{Box: b, name: name, queue: q, owner: rand.Text(), due: make(signal, 1), turns: turns{depth: busyRows, nextSweep: time.Now().Add(time.Second)}}
 		due[name] = r.due
 		running.Go(func() { r.run(ctx) })
 	}

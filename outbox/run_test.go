@@ -15,6 +15,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestIDsThatCommitOutOfOrder(t *testing.T) {
@@ -48,6 +49,7 @@ func TestOrderOfAGroupAfterAnOutage(t *testing.T) {
 }
 
 func TestGroupsKeepTheirOrderEvenWithoutTheLease(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(e env) {
 		q := newFIFOQueue()
 		var calls atomic.Int64
@@ -161,4 +163,55 @@ func TestRunSurvivesLostConnections(t *testing.T) {
 		e.awaitRows(0)
 	}
 	require.Equal(t, []string{"a0", "a1", "a2", "a3", "a4"}, bodies(q, ""))
+}
+
+func TestHealthyProcessTakesOverWithinThreeLeases(t *testing.T) {
+	for _, lease := range []time.Duration{time.Second, 10 * time.Second, 10 * time.Minute} {
+		for i := range time.Duration(4) {
+			inBubble(t, func(e env) {
+				q, end := newQueue(), time.Now().Add(3*lease)
+				hung := hooked{newQueue(), func(ctx context.Context) error {
+					if <-ctx.Done(); i%2 == 0 {
+						<-e.Context().Done() // ignores its time limit
+					}
+					return ctx.Err()
+				}}
+				e.send(e.box(q), e.db, "x")
+				for _, q := range []pubsub.Sender{hung, q} {
+					e.run(e.boxWith(outbox.Options{Queues: queues{"q": q}, Lease: lease, PollInterval: time.Hour, Logger: quiet}))
+					time.Sleep(lease * (i + 1) / 43)
+				}
+				time.Sleep(time.Until(end))
+				require.Equal(e, 1, q.Stats().Messages, "lease %v, case %d", lease, i)
+			})
+		}
+	}
+}
+
+// loseRows leaves the table like that of a standby that has never seen a row.
+func (e env) loseRows() {
+	time.Sleep(20 * time.Millisecond) // more than a tick of any clock
+	if e.driver == "sqlite" {
+		e.exec(`DELETE FROM memsqs_outbox; DELETE FROM sqlite_sequence`)
+	} else {
+		e.exec(`TRUNCATE memsqs_outbox RESTART IDENTITY`)
+	}
+}
+
+func TestRowWithAReusedIDIsAnotherRow(t *testing.T) {
+	for _, answer := range []error{nil, memsqs.ErrInvalidMessageContents} {
+		onBoth(t, func(e env) {
+			q, answers := newQueue(), make(chan error)
+			box := e.box(hooked{q, func(context.Context) error { return <-answers }})
+			e.send(box, e.db, "before")
+			e.run(box)
+			e.await("the send", func() bool { return q.Stats().Messages == 1 })
+			e.loseRows()
+			e.send(box, e.db, "after")
+			answers <- answer
+			close(answers)
+			e.awaitRows(0)
+			require.Equal(e, []string{"before", "after"}, bodies(q, ""))
+		})
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/outbox"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestMessageIsSentOnlyIfItsTransactionCommits(t *testing.T) {
@@ -158,4 +159,27 @@ func TestOpenTransactionWithAKeyHoldsUpOnlyItsGroup(t *testing.T) {
 	require.NoError(t, tx.Rollback())
 	e.awaitRows(0)
 	require.Equal(t, []string{"a1", "a2"}, bodies(q, "a"))
+}
+
+type traceKey struct{}
+
+// A tracing wrapper has only the methods that package pubsub asks of a wrapper.
+type tracing struct{ pubsub.Sender }
+
+func (w tracing) Unwrap() pubsub.Sender { return w.Sender }
+
+func (tracing) Stamp(ctx context.Context, in memsqs.SendInput) memsqs.SendInput {
+	in.TraceHeader, _ = ctx.Value(traceKey{}).(string)
+	return in
+}
+
+func TestTraceAndEqualBodiesPassAWrapper(t *testing.T) {
+	e, q := onSQLite(t), must(memsqs.NewFIFOQueue(memsqs.Config{ContentBasedDeduplication: true}))
+	box := e.box(tracing{q})
+	require.NoError(t, box.Send(context.WithValue(ctx, traceKey{}, "Root=1"), e.db, "q", message("x")))
+	e.send(box, e.db, "x")
+	e.run(box)
+	e.awaitRows(0)
+	require.Equal(t, []string{"x", "x"}, bodies(q, ""))
+	require.Equal(t, "Root=1", q.Peek(1)[0].TraceHeader)
 }
