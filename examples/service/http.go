@@ -62,7 +62,10 @@ func (s *service) handler() http.Handler {
 		return text, errors.Join(err1, err2)
 	})
 	if jobs, ok := s.jobs.(localQueue); ok {
-		mux.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{jobs.Queue, s.failed.(localQueue).Queue}})
+		mux.Handle("/queues/", page.Handler{
+			Queues:   []memsqs.AnyQueue{jobs.Queue, s.failed.(localQueue).Queue},
+			Outboxes: map[string]page.Outbox{"shop": s.box},
+		})
 	}
 	return mux
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,10 +27,9 @@ type mail struct{ To, Text string }
 
 // The kinds of job.
 const (
-	mailJob   pubsub.Kind[mail]      = "mail"
-	bonusJob  pubsub.Kind[string]    = "bonus" // for this customer
-	nightJob  pubsub.Kind[time.Time] = "night"
-	reportJob pubsub.Kind[time.Time] = "report"
+	mailJob   pubsub.Kind[mail]     = "mail"
+	bonusJob  pubsub.Kind[string]   = "bonus" // for this customer
+	reportJob pubsub.Kind[struct{}] = "nightly-report"
 )
 
 // prepare runs at each start of each process.
@@ -45,7 +45,11 @@ func (s *service) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.scheduleNight(ctx, s.db, time.Now())
+	in, err := reportJob.Message(struct{}{})
+	if err != nil {
+		return err
+	}
+	return s.box.Repeat(ctx, "report", "jobs", in, midnight)
 }
 
 // run does jobs. It returns when ctx is done and the jobs in work have ended.
@@ -61,13 +65,10 @@ func (s *service) run(ctx context.Context) error {
 		Handler: pubsub.ByKind(
 			mailJob.Route(sendMail),
 			outbox.RouteOnce(s.box, bonusJob, giveBonus),
-			outbox.RouteOnce(s.box, nightJob, s.night),
 			outbox.RouteOnce(s.box, reportJob, report),
 			pubsub.Route{Handler: work}, // plain text, which has no kind
 		),
-		Backoff:         pubsub.Exponential(time.Second/2, 5*time.Minute),
-		DeadLetterQueue: s.failed, // Amazon SQS needs this, and queues in process do not mind.
-		MaxReceiveCount: maxReceiveCount,
+		Backoff: pubsub.Exponential(time.Minute, time.Hour), // to outlast a short outage
 	}
 	return consumer.Run(ctx)
 }
@@ -139,26 +140,12 @@ func giveBonus(ctx context.Context, tx *sql.Tx, _ memsqs.Message, customer strin
 	return err
 }
 
-// scheduleNight schedules the first midnight, in UTC, after the given time. The key has the date,
-// so each night has one job, however many processes call this.
-func (s *service) scheduleNight(ctx context.Context, tx outbox.Tx, after time.Time) error {
-	next := after.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1)
-	return schedule(ctx, s.box, tx, nightJob, next, next, "night-"+next.Format(time.DateOnly))
-}
+// midnight returns the first midnight, in UTC, after t.
+func midnight(t time.Time) time.Time { return t.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1) }
 
-// night schedules its successor. The work is a job of its own, so its failure cannot end the series.
-func (s *service) night(ctx context.Context, tx *sql.Tx, _ memsqs.Message, due time.Time) error {
-	if err := schedule(ctx, s.box, tx, reportJob, due, time.Now(), ""); err != nil {
-		return err
-	}
-	if now := time.Now(); now.After(due) { // Skip the nights of a long outage.
-		due = now
-	}
-	return s.scheduleNight(ctx, tx, due)
-}
-
-func report(ctx context.Context, tx *sql.Tx, _ memsqs.Message, day time.Time) error {
-	_, err := tx.ExecContext(ctx, `INSERT INTO reports SELECT $1, count(*) FROM orders WHERE NOT paid`, day.Format(time.DateOnly))
+func report(ctx context.Context, tx *sql.Tx, m memsqs.Message, _ struct{}) error {
+	day, _, _ := strings.Cut(m.Attributes[outbox.DueAttribute].StringValue, "T")
+	_, err := tx.ExecContext(ctx, `INSERT INTO reports SELECT $1, count(*) FROM orders WHERE NOT paid`, day)
 	return err
 }
 

@@ -110,11 +110,10 @@ func TestNightlyJobStaysSingle(t *testing.T) {
 		runTwo(12 * time.Hour)
 		runTwo(12 * time.Hour) // stops at midnight
 		runTwo(49 * time.Hour)
-		slow := start(t, "memory") // its clock is before the last midnight
-		require.NoError(t, slow.scheduleNight(t.Context(), slow.db, time.Now().Add(-2*time.Hour)))
 		time.Sleep(72 * time.Hour) // an outage
 		runTwo(24 * time.Hour)
-		require.Equal(t, "02,03,04,05,08", slow.query(`SELECT group_concat(substr(day, 9) ORDER BY day) FROM reports`))
-		require.Contains(t, slow.request("GET", "/outbox", ""), "Waiting:1 ")
+		p := start(t, "memory")
+		require.Equal(t, "02,03,04,05,08", p.query(`SELECT group_concat(substr(day, 9) ORDER BY day) FROM reports`))
+		require.Contains(t, p.request("GET", "/queues/", ""), "series:report")
 	})
 }

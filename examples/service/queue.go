@@ -66,6 +66,6 @@ func open(ctx context.Context, where string) (jobs, failed queue, closeQueues fu
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	j, err := newQueue(memsqs.Config{Name: "jobs", Retention: 14 * day, DeadLetterQueue: f, MaxReceiveCount: maxReceiveCount})
+	j, err := newQueue(memsqs.Config{Name: "jobs", Retention: 7 * day, DeadLetterQueue: f, MaxReceiveCount: maxReceiveCount})
 	return localQueue{j}, localQueue{f}, closeQueues, err
 }
