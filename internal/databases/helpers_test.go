@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -137,8 +138,7 @@ func (e env) awaitRows(n int) {
 	e.await("rows to leave", func() bool { return e.count("memsqs_outbox") == n })
 }
 
-func newQueue() *memsqs.Queue         { return must(memsqs.NewQueue(memsqs.Config{})) }
-func newFIFOQueue() *memsqs.FIFOQueue { return must(memsqs.NewFIFOQueue(memsqs.Config{})) }
+func newQueue() *memsqs.Queue { return must(memsqs.NewQueue(memsqs.Config{})) }
 
 // bodies returns the bodies with a prefix, in the order in which they arrived.
 func bodies(q memsqs.AnyQueue, prefix string) (all []string) {
@@ -164,4 +164,18 @@ func (q hooked) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResul
 func (q hooked) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
 	results, err := q.AnyQueue.SendBatch(ctx, in)
 	return results, cmp.Or(err, q.after(ctx))
+}
+
+// needsCI skips a test that needs more than Go, or builds other programs.
+func needsCI(t *testing.T) {
+	if os.Getenv("MEMSQS_CI") == "" || testing.Short() {
+		t.Skip("needs MEMSQS_CI=1, and no -short")
+	}
+}
+
+func output(t *testing.T, cmd *exec.Cmd) []byte {
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s", out)
+	return out
 }

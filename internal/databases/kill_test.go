@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -33,7 +34,7 @@ import (
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
-var kills = flag.Int("kills", 50, "how many processes TestKills kills on each database")
+var kills = flag.Int("kills", 0, "how many processes TestKills kills on each database (default 6, and 50 in CI)")
 
 const accounts = 8
 
@@ -66,9 +67,18 @@ func TestMain(m *testing.M) {
 }
 
 func TestKills(t *testing.T) {
+	n := 6
+	if os.Getenv("MEMSQS_CI") != "" && !testing.Short() {
+		n = 50
+	}
+	killOnBoth(t, cmp.Or(*kills, n), must(os.Executable()))
+}
+
+// killOnBoth starts and kills n processes on each database. The programs take turns.
+func killOnBoth(t *testing.T, n int, programs ...string) {
 	t.Run("sqlite", func(t *testing.T) {
 		t.Parallel()
-		testKills(onSQLite(t), 1, bank{Store: filepath.Join(t.TempDir(), "queues.db")})
+		testKills(onSQLite(t), n, programs, 1, bank{Store: filepath.Join(t.TempDir(), "queues.db")})
 	})
 	t.Run("postgres", func(t *testing.T) {
 		t.Parallel()
@@ -80,11 +90,11 @@ func TestKills(t *testing.T) {
 		}
 		endpoint := httptest.NewServer(server)
 		t.Cleanup(endpoint.Close)
-		testKills(e, 2, bank{Endpoint: endpoint.URL})
+		testKills(e, n, programs, 2, bank{Endpoint: endpoint.URL})
 	})
 }
 
-func testKills(e env, processes int, b bank) {
+func testKills(e env, n int, programs []string, processes int, b bank) {
 	e.exec(`CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER, transfers INTEGER)`)
 	e.exec(`CREATE TABLE committed (id TEXT PRIMARY KEY, source INTEGER, target INTEGER, amount INTEGER, cancelled BOOLEAN)`)
 	e.exec(`CREATE TABLE effects (id TEXT, source INTEGER, number INTEGER, previous INTEGER)`)
@@ -96,7 +106,7 @@ func testKills(e env, processes int, b bank) {
 	b.Driver, b.Source = e.driver, e.source
 	start := func() *exec.Cmd {
 		b.Seed++
-		cmd := exec.CommandContext(e.Context(), must(os.Executable()))
+		cmd := exec.CommandContext(e.Context(), programs[int(b.Seed)%len(programs)])
 		cmd.Env = append(os.Environ(), "MEMSQS_BANK="+string(must(json.Marshal(b))), "AWS_EC2_METADATA_DISABLED=true", "GORACE=halt_on_error=1")
 		cmd.Stderr = os.Stderr
 		must(cmd.StdinPipe())
@@ -112,10 +122,6 @@ func testKills(e env, processes int, b bank) {
 		require.Contains(e, []int{-1, 1}, cmd.ProcessState.ExitCode(), "the process has ended by itself") // 1 on Windows
 	}
 
-	n := *kills
-	if testing.Short() {
-		n = 6
-	}
 	const repeated = `(SELECT id FROM deliveries GROUP BY id HAVING count(*) > 1) AS d`
 	random := mathrand.New(mathrand.NewPCG(1, 2))
 	var running []*exec.Cmd
