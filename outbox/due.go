@@ -29,20 +29,24 @@ type dueRow struct {
 // Rows to send at once are ordered by id, because the clocks of their senders can differ. Scheduled
 // rows are ordered by time. The two lists are merged by time, so neither starves the other.
 func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
+	start, skip := time.Now(), ""
+	args := []any{r.name, start.UnixMicro(), maxRows, r.queue.FIFO}
+	if len(r.turns.skipped) > 0 {
+		groups, _ := json.Marshal(r.turns.skipped)
+		skip = ` AND group_id NOT IN (SELECT value FROM json_array_elements_text($5::text::json))`
+		args = append(args, string(groups))
+		r.due.notify() // the skipped groups need a round, even if this one is empty
+	}
 	list := func(condition string) string {
 		return `SELECT * FROM (
 			SELECT id, created_at, send_at, size, group_id, unique_key IS NOT NULL AND NOT taken,
 				$4 AND group_id IN (SELECT group_id FROM memsqs_outbox WHERE queue = $1 AND state = 'refused')
-			FROM memsqs_outbox WHERE queue = $1 AND state = 'waiting' AND ` + condition + `
-				AND (NOT $4 OR group_id NOT IN (SELECT value FROM json_array_elements_text($5::text::json)))
+			FROM memsqs_outbox WHERE queue = $1 AND state = 'waiting' AND ` + condition + skip + `
 			ORDER BY send_at, id LIMIT $3) AS list`
 	}
-	skipped, _ := json.Marshal(append([]string{}, r.turns.skipped...))
-	start := time.Now()
 	all, err := query(ctx, r.Box, func(d *dueRow) []any {
 		return []any{&d.id, &d.createdAt, &d.sendAt, &d.size, &d.group, &d.cancellable, &d.afterRefusal}
-	}, list(`send_at <= 0`)+` UNION ALL `+list(`send_at BETWEEN 1 AND $2`)+` ORDER BY send_at, id`,
-		r.name, start.UnixMicro(), maxRows, r.queue.FIFO, string(skipped))
+	}, list(`send_at <= 0`)+` UNION ALL `+list(`send_at BETWEEN 1 AND $2`)+` ORDER BY send_at, id`, args...)
 
 	n := slices.IndexFunc(all, func(d dueRow) bool { return d.sendAt > 0 })
 	if n < 0 {
@@ -58,9 +62,6 @@ func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
 		}
 	}
 	if r.queue.FIFO {
-		if len(r.turns.skipped) > 0 {
-			r.due.notify() // even if this round is empty
-		}
 		due = r.turns.choose(due, time.Since(start))
 	}
 	size := 0
