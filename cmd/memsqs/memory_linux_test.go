@@ -176,7 +176,7 @@ func TestMaxMemoryIsABound(t *testing.T) {
 		}
 		require.Equal(t, sent, s.drain())
 	})
-	t.Run("large messages", func(t *testing.T) {
+	long("large messages", func(t *testing.T) {
 		s := startSmall(t, program)
 		sent := s.send(100, 1<<20)
 		require.InDelta(t, 35, sent, 15)
