@@ -82,9 +82,13 @@ func withTimeout(ctx, life context.Context, d time.Duration) (_ context.Context,
 	t := &timeout{Context: context.WithoutCancel(ctx), done: make(chan struct{}), deadline: time.Now().Add(d)}
 	ctx, cancel := context.WithCancelCause(t)
 	t.timer = time.AfterFunc(d, func() { close(t.done); t.child() })
-	end := func() { t.timer.Stop(); cancel(context.Cause(life)) }
-	stop := context.AfterFunc(life, end)
-	return ctx, t, func() { stop(); end() }
+	stop := context.AfterFunc(life, func() {
+		if deadline, _ := t.Deadline(); time.Now().Before(deadline) { // or else the timer comes first
+			t.timer.Stop()
+			cancel(context.Cause(life))
+		}
+	})
+	return ctx, t, func() { stop(); t.timer.Stop(); cancel(context.Cause(life)) }
 }
 
 func (t *timeout) pause() {

@@ -108,6 +108,13 @@ func (d *delivery) pressed(t time.Duration) bool {
 	return t >= d.life.stopped || t >= end-min((end-d.taken)/2, max(d.life.timeout, 10*time.Minute))
 }
 
+// collected reports whether the wait of a Batch can end at t.
+func (d *delivery) collected(t time.Duration) bool {
+	l, w := d.life, d.life.w
+	old := t+w.slack()+w.clockSteps() >= d.message.sent+l.batchWait
+	return l.batchSize > 0 && (t == d.entered+l.batchWait || w.fifo && old || l.readsDeadline && l.timeout > 0 && t == d.entered+l.timeout)
+}
+
 // excludes reports whether one Consumer must not handle both at once.
 func (d *delivery) excludes(other *delivery) bool {
 	return d != other && d.life == other.life && (d.message == other.message || d.life.w.fifo && d.message.group == other.message.group)
@@ -197,7 +204,7 @@ func (w *world) clockSteps() (sum time.Duration) {
 
 func (w *world) checkTried(d *delivery) {
 	t, end := d.try, d.life.graceEnd()
-	coincides := func(d *delivery) bool { return d.entered == end || d.entered+d.life.batchWait == end } // it began just before
+	coincides := func(d *delivery) bool { return d.entered == end || d.collected(end) } // it began just before
 	switch {
 	case d.unlucky(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
 	case t == nil && (w.queuePolicy || w.consumerPolicy) && d.ended < min(d.earliestLimit(), d.expires-w.slack())-6*time.Second,
@@ -302,10 +309,7 @@ func (w *world) checkBatch(d *delivery) {
 	if t == nil || l.batchSize == 0 {
 		return
 	}
-	due := func(d *delivery) bool {
-		old := t.from+w.slack()+w.clockSteps() >= d.message.sent+l.batchWait
-		return t.from == d.entered+l.batchWait || d.pressed(t.from) || w.fifo && old || l.readsDeadline && l.timeout > 0 && t.from == d.entered+l.timeout
-	}
+	due := func(d *delivery) bool { return d.collected(t.from) || d.pressed(t.from) }
 	left := func(d *delivery) bool { return d.try == nil && d.entered != 0 && due(d) } // with a lost lease
 	switch size := min(l.batchSize, l.handlers()); {
 	case t.from > max(d.entered, l.stopped):
