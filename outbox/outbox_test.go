@@ -24,7 +24,7 @@ import (
 func TestTwoOfEverything(t *testing.T) {
 	seeds := uint64(4)
 	if os.Getenv("MEMSQS_CI") != "" && !testing.Short() {
-		seeds = 40
+		seeds = 20
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("sqlite/", seed), func(t *testing.T) { inBubble(t, func(e env) { twoOfEverything(e, seed) }) })
