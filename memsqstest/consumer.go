@@ -55,7 +55,7 @@ type ConsumerOptions struct {
 	// negative number means none.
 	Seeds int
 
-	// Skip has the names of scenarios to leave out, as in "poison message". That also leaves out
+	// Skip has the names of scenarios to leave out, as in "poison message". The check also skips
 	// their variants, which docs/testing.md lists.
 	Skip []string
 }
