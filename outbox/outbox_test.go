@@ -118,7 +118,7 @@ func twoOfEverything(e env, seed uint64) {
 				key = fmt.Sprint(i)
 			}
 			require.NoError(e, processes[i%2].SendAt(ctx, tx, names[random.IntN(2)], in, time.Unix(1, 0), key))
-			if draw() && draw() {
+			if random.IntN(4) == 0 {
 				require.NoError(e, tx.Rollback())
 				continue
 			}
