@@ -13,7 +13,7 @@ type Attribute struct {
 	DataType string
 
 	// StringValue is the value of a String or a Number. It must not be empty. A
-	// Number has at most 38 decimal digits, and its absolute value is 0 or 1e-128 to 1e126.
+	// Number has at most 38 decimal digits, and its absolute value is 0 or 1e-128 to below 1e126.
 	StringValue string
 
 	// BinaryValue is the value of a Binary. It must not be empty.

@@ -346,6 +346,10 @@ func FuzzSend(f *testing.F) {
 		{"b", "aWs.x", "Number.int", "0x10", ""},
 		{"b", "a..b", "Binary.png", "\x89PNG\r\n", ""},
 		{"b", "n", "Number", "1e-128", ""},
+		{"b", "n", "Number", "1e126", ""},
+		{"b", "n", "Number", "0.0e126", ""},
+		{"b", "n", "Number", "0e-129", ""},
+		{"b", "n", "Number", "1." + strings.Repeat("0", 38), ""},
 		{"b", "n", "Number", "123e99999999999999999999", ""},
 		{"\xed\xa0\x80", "n", "Text", "v", "\x7f"},
 		{"\r\n\t", "n.", "Number", "9.99e125", strings.Repeat("g", 129)},
@@ -412,9 +416,10 @@ func isNumber(s string) bool {
 		return false
 	}
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(s), "e")
-	digits := strings.Trim(strings.NewReplacer("+", "", "-", "", ".", "").Replace(mantissa), "0")
-	if digits == "" {
-		return true
+	digits := strings.TrimLeft(strings.NewReplacer("+", "", "-", "", ".", "").Replace(mantissa), "0")
+	if digits == "" { // a zero has the range of its last digit
+		i := strings.LastIndex(mantissa, "0")
+		s = s[:i] + "1" + s[i+1:]
 	}
 	if len(digits) > 38 || len(strings.TrimLeft(exponent, "+-0")) > 5 {
 		return false
@@ -423,7 +428,7 @@ func isNumber(s string) bool {
 	largest, _ := new(big.Rat).SetString("1e126")
 	smallest, _ := new(big.Rat).SetString("1e-128")
 	number.Abs(number)
-	return number.Cmp(smallest) >= 0 && number.Cmp(largest) <= 0
+	return number.Cmp(smallest) >= 0 && number.Cmp(largest) < 0
 }
 
 func TestSendErrorsSayWhatToDo(t *testing.T) {
