@@ -60,8 +60,8 @@
 //
 // Most programs need only the two queues, [Config], [SendInput], [ReceiveInput] and [Message].
 // These types are for authors of a store, such as package durable: [Journal], [Syncer],
-// [ContextSyncer], [LazyJournal], [Change], [Event], [Mark], [Record], [Position], [Snapshot] and
-// [StoredBody].
+// [ContextSyncer], [LazyJournal], [ContentStore], [Change], [Event], [Mark], [Record], [Position],
+// [Snapshot] and [StoredBody].
 //
 // # Differences from Amazon SQS
 //

@@ -21,7 +21,7 @@ type jetStream struct {
 
 // openJetStream opens a queue in a directory. A send returns when its message is written, and with
 // syncAlways when it is also synced.
-func openJetStream(dir string, storage jetstream.StorageType, syncAlways bool) *jetStream {
+func openJetStream(dir string, syncAlways bool) *jetStream {
 	s, err := server.NewServer(&server.Options{JetStream: true, StoreDir: dir, SyncAlways: syncAlways, DontListen: true, NoSigs: true})
 	check(err)
 	s.Start()
@@ -33,7 +33,7 @@ func openJetStream(dir string, storage jetstream.StorageType, syncAlways bool) *
 	check(err)
 	q.js, err = jetstream.New(q.conn, jetstream.WithDefaultTimeout(time.Minute))
 	check(err)
-	q.stream, err = q.js.CreateStream(context.Background(), jetstream.StreamConfig{Name: "bench", Storage: storage, Retention: jetstream.WorkQueuePolicy})
+	q.stream, err = q.js.CreateStream(context.Background(), jetstream.StreamConfig{Name: "bench", Retention: jetstream.WorkQueuePolicy})
 	check(err)
 	return q
 }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,14 +84,27 @@ func cycleRate(q queue, writers int, d time.Duration) float64 {
 	return float64(repeat(writers, d, func() { cycle(q, body) })) / time.Since(start).Seconds()
 }
 
-// durableQueue is a queue of package durable with the default options.
+// startTime returns how many seconds it takes to open a queue with a backlog of small messages.
+func startTime(open func() jobQueue, backlog int) float64 {
+	q := open()
+	for range backlog {
+		q.send(strings.Repeat("x", 200))
+	}
+	q.close()
+	runtime.GC()
+	start := time.Now()
+	defer open().close()
+	return time.Since(start).Seconds()
+}
+
+// durableQueue is a queue of package durable.
 type durableQueue struct {
 	*memsqsQueue
 	store *durable.Store
 }
 
-func openDurable(path string) durableQueue {
-	store, err := durable.Open(path, durable.Options{})
+func openDurable(path string, opts durable.Options) durableQueue {
+	store, err := durable.Open(path, opts)
 	check(err)
 	q, err := store.Queue(memsqs.Config{Name: "bench", WaitTime: 20 * time.Second})
 	check(err)

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
+	"github.com/memsqs/memsqs/durable"
 )
 
 func main() {
@@ -91,11 +91,11 @@ func rows(d time.Duration, many int) (all []row) {
 		row{"memory of a waiting message", bytes, func() float64 { return memory(false) }, "", nil},
 		row{"memory of a waiting message, FIFO", bytes, func() float64 { return memory(true) }, "", nil},
 	)
-	return append(all, fileRows(50*d)...)
+	return append(all, fileRows(50*d, many/10)...)
 }
 
 // fileRows returns the rows for queues in files. The writers of a measurement send for d.
-func fileRows(d time.Duration) (all []row) {
+func fileRows(d time.Duration, backlog int) (all []row) {
 	add := func(text string, writers int, ours func(string) float64, name string, other func(string) float64) {
 		all = append(all, row{
 			fmt.Sprintf("file: %s per second, writers: %d", text, writers), perSecond,
@@ -103,20 +103,33 @@ func fileRows(d time.Duration) (all []row) {
 		})
 	}
 	for _, writers := range []int{1, 64} {
-		add("cycles", writers, func(path string) float64 { return cycleRate(openDurable(path), writers, d) },
+		add("cycles", writers, func(path string) float64 { return cycleRate(openDurable(path, durable.Options{}), writers, d) },
 			"goqite", func(path string) float64 { return cycleRate(openGoqite(path), writers, d) })
 		for _, load := range []struct {
 			text    string
 			workers int
 		}{{"sends", 0}, {"jobs", max(10, writers)}} {
 			rate := func(q jobQueue) float64 { return jobRate(q, writers, load.workers, d) }
-			ours := func(path string) float64 { return rate(openDurable(path)) }
+			ours := func(path string) float64 { return rate(openDurable(path, durable.Options{})) }
 			add(load.text, writers, ours, "goqite", func(path string) float64 { return rate(openGoqite(path)) })
 			add(load.text, writers, ours, "river", func(path string) float64 { return rate(openRiver(path)) })
-			add(load.text, writers, ours, "JetStream", func(path string) float64 { return rate(openJetStream(path, jetstream.FileStorage, true)) })
+			add(load.text, writers, ours, "JetStream", func(path string) float64 { return rate(openJetStream(path, true)) })
+			later := durable.Options{SyncInterval: time.Second, WriteThrough: true}
+			add("unsynced "+load.text, writers, func(path string) float64 { return rate(openDurable(path, later)) },
+				"JetStream", func(path string) float64 { return rate(openJetStream(path, false)) })
 		}
 	}
-	return all
+	start := func(open func(path string) jobQueue) func() float64 {
+		return func() float64 {
+			return inFile(func(path string) float64 { return startTime(func() jobQueue { return open(path) }, backlog) })
+		}
+	}
+	cached := durable.Options{SyncInterval: time.Second, BodyCache: 1 << 20}
+	return append(all, row{
+		fmt.Sprintf("file: start with %d messages of 200 bytes", backlog), seconds,
+		start(func(path string) jobQueue { return openDurable(path, cached) }),
+		"JetStream", start(func(path string) jobQueue { return openJetStream(path, false) }),
+	})
 }
 
 // report measures the rows whose text matches only, and prints the medians. Each row has at least the given number of rounds, and
@@ -152,6 +165,9 @@ func (u unit) format(x float64) string {
 		return fmt.Sprintf("%.0f/s", x)
 	case bytes:
 		return fmt.Sprintf("%.0f B", x)
+	}
+	if x >= 1e-3 {
+		return fmt.Sprintf("%.2f ms", x*1e3)
 	}
 	return fmt.Sprintf("%.2f µs", x*1e6)
 }

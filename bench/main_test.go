@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs/durable"
 )
 
 // Every queue delivers what it is sent, and closing it ends a waiting receive.
@@ -48,8 +49,8 @@ func TestJobQueues(t *testing.T) {
 	dir := t.TempDir()
 	require.Len(t, order(7), 1024)
 	for name, q := range map[string]jobQueue{
-		"durable": openDurable(dir + "/durable"), "goqite": openGoqite(dir + "/goqite"), "river": openRiver(dir + "/river"),
-		"JetStream": openJetStream(dir+"/nats", jetstream.FileStorage, true),
+		"durable": openDurable(dir+"/durable", durable.Options{}), "goqite": openGoqite(dir + "/goqite"), "river": openRiver(dir + "/river"),
+		"JetStream": openJetStream(dir+"/nats", true),
 	} {
 		handled := make(chan string, 2)
 		stop := q.work(2, func(body string) { handled <- body })
