@@ -71,12 +71,11 @@ func compare(name, dir string, newDatabase func() database) {
 }
 
 func printRow(title, otherName string, turns int, ours, other func() float64) {
-	var a, b, ratios []float64
-	for i := range turns {
+	var a, b []float64
+	for range turns {
 		a, b = append(a, ours()), append(b, other())
-		ratios = append(ratios, a[i]/b[i])
 	}
-	fmt.Printf("| %s | %.1f | %s %.1f | %.2fx |\n", title, median(a), otherName, median(b), median(ratios))
+	fmt.Printf("| %s | %.1f | %s %.1f | %.2fx |\n", title, median(a), otherName, median(b), median(a)/median(b))
 }
 
 // jobsPerSecond measures from the first transaction until the last job has reached its handler.
