@@ -26,6 +26,7 @@ func onVolume(t *testing.T, mebibytes int, f func(path string)) {
 		f(filepath.Join(dir, "queues.db"))
 		return
 	}
+	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("unshare", "-rm", "mount", "-t", "tmpfs", "tmpfs", dir).CombinedOutput(); err != nil {
 		require.Empty(t, os.Getenv("MEMSQS_CI"), "cannot mount a volume: %v %s", err, out)
