@@ -110,8 +110,12 @@ class Topics(unittest.TestCase):
         with self.assertRaises(self.sns.exceptions.NotFoundException):
             self.sns.publish(TopicArn=topic, Message="late")
 
+    def test_caller_identity(self):
+        sts = boto3.client("sts", endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
+        self.assertEqual(sts.get_caller_identity()["Account"], "000000000000")
+
     def test_other_services_say_what_is_served(self):
-        for service, operation in [("sns", "get_sms_attributes"), ("sts", "get_caller_identity"), ("s3", "list_buckets"), ("dynamodb", "list_tables"), ("lambda", "list_functions")]:
+        for service, operation in [("sns", "get_sms_attributes"), ("sts", "get_session_token"), ("s3", "list_buckets"), ("dynamodb", "list_tables"), ("lambda", "list_functions")]:
             client = boto3.client(service, endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
             with self.subTest(service), self.assertRaisesRegex(client.exceptions.ClientError, "It serves Amazon SQS"):
                 getattr(client, operation)()

@@ -126,7 +126,7 @@ type interval struct {
 	purged        bool
 }
 
-// LoadsBodies implements [memsqs.LazyJournal], so that the recording reads nothing from a file.
+// LoadsBodies implements [memsqs.LazyJournal], so that the recording reads no large bodies from a file.
 func (r *recorder) LoadsBodies() {}
 
 // Write implements [memsqs.Journal].

@@ -99,7 +99,9 @@ func (v *view) copyOf(id string) url.Values {
 			fmt.Fprintf(&attributes, "%s=%s\n", name, value)
 		}
 		to := v.Queue.Key
-		if _, failed := m.Attributes[pubsub.DeadLetterReason]; v.Queue.IsDead || q == v.Queue && (failed || m.DeadLetterSource != "") {
+		_, failed := m.Attributes[pubsub.DeadLetterReason]
+		unread := q.Stats.Received == 0 && q.Stats.Waiting == 0 // the dead letters of a topic have no mark
+		if v.Queue.IsDead || q == v.Queue && (failed || unread || m.DeadLetterSource != "") {
 			to = "" // people must choose, because no handler may ever get a copy in this queue
 		}
 		return url.Values{"to": {to}, "original": {q.Title()}, "body": {m.Body}, "breaks": {lineBreaks(m.Body)}, "group": {m.GroupID}, "attributes": {attributes.String()}}

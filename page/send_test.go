@@ -71,7 +71,7 @@ func TestCopyOfDeadLetter(t *testing.T) {
 
 // If a dead letter's source is unknown or not on the page, people choose the queue for a copy.
 func TestCopyAsksForQueue(t *testing.T) {
-	for _, kind := range []string{"shared", "source not shown", "behind an ordinary message"} {
+	for _, kind := range []string{"shared", "of a topic", "source not shown", "behind an ordinary message"} {
 		dead := newQueue(t, memsqs.Config{Name: "dead"})
 		q := newQueue(t, memsqs.Config{Name: "q"})
 		h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
@@ -81,6 +81,8 @@ func TestCopyAsksForQueue(t *testing.T) {
 			for _, name := range []string{"a", "b"} {
 				h.Queues = append(h.Queues, newQueue(t, memsqs.Config{Name: name, DeadLetterQueue: dead, MaxReceiveCount: 1}))
 			}
+			id = send(t, dead, memsqs.SendInput{Body: "17"})
+		case "of a topic":
 			id = send(t, dead, memsqs.SendInput{Body: "17"})
 		case "source not shown":
 			id = deadLetter(t, newQueue(t, memsqs.Config{Name: "other"}), dead, "17", "no")
