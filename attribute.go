@@ -68,16 +68,17 @@ func (as attributes) size() int {
 	return n
 }
 
-// newAttributes returns a copy of the attributes of a sender, or refuses them. The copy of nil is nil.
-func (q *core) newAttributes(byName map[string]Attribute) (attributes, error) {
-	if b := rule.Attributes(len(byName)); b != nil || byName == nil {
+// newAttributes returns a copy of the attributes of a sender, or refuses them. It accepts those
+// that are stored already, because an earlier version may have had other rules.
+func (q *core) newAttributes(byName map[string]Attribute, stored attributes) (attributes, error) {
+	if b := rule.Attributes(len(byName)); b != nil {
 		return nil, q.refuse(b)
 	}
 	as := make(attributes, 0, len(byName))
 	var first *rule.Broken // by name, so that the error is always the same
 	var firstName string
 	for name, a := range byName {
-		if b := rule.Attribute(a).Check(name); b != nil && (first == nil || name < firstName) {
+		if b := rule.Attribute(a).Check(name); b != nil && (first == nil || name < firstName) && !slices.Contains(stored, packAttribute(name, a)) {
 			first, firstName = b, name
 		}
 		as = append(as, packAttribute(name, a))

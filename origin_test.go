@@ -71,3 +71,18 @@ func TestOriginWithoutAWayBackIsIgnored(t *testing.T) {
 	}
 	requireCounts(t, jobs, 0, 1, 0)
 }
+
+func TestDeadLetterThatCannotMoveIsACopy(t *testing.T) {
+	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
+		for _, spoil := range []func(*memsqs.Origin){
+			func(o *memsqs.Origin) { o.Queue.Close() },
+			func(o *memsqs.Origin) { o.Message.ReceiptHandle = "of a wrapper" },
+		} {
+			in, dead := deadLetterOf(t, newQ(memsqs.Config{Name: "jobs"})), newQ(memsqs.Config{})
+			spoil(in.DeadLetterOf)
+			sendInput(t, dead, in)
+			require.False(t, in.DeadLetterOf.Moved())
+			require.Equal(t, "jobs", receiveOne(t, dead).DeadLetterSource)
+		}
+	})
+}

@@ -12,9 +12,7 @@
 //
 //	q := awssqs.NewQueue(sqs.NewFromConfig(cfg), "https://sqs.eu-north-1.amazonaws.com/123456789012/orders")
 //
-// A pubsub.Consumer finds the dead-letter queue in the queue's redrive policy, and sends it a copy
-// of the message. If you wrap the queue to decode messages, set DeadLetterQueue to a wrapper that
-// encodes them again.
+// A pubsub.Consumer finds the dead-letter queue in the queue's redrive policy.
 //
 // Sending, receiving and deleting stay the same. Stats and Redrive have other signatures, because they call SQS.
 // examples/service shows how one program can use both kinds of queue.
@@ -63,8 +61,8 @@
 // It asks both queues for their Settings. If it may not read the redrive policy, or not send to the
 // queue in it, SQS moves a message after its last receive, without a reason. Drain calls Stats.
 //
-// The first FIFO message with a ContentPrefix and no DeduplicationID asks whether the queue has
-// ContentBasedDeduplication. Without sqs:GetQueueAttributes, Send assumes that it has.
+// To keep equal bodies of two kinds apart, a send without a DeduplicationID asks whether the queue
+// has ContentBasedDeduplication. Without sqs:GetQueueAttributes, a ContentPrefix has no effect.
 //
 // If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
 // needs kms:Decrypt and kms:GenerateDataKey.

@@ -1,6 +1,7 @@
 package awssqs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -24,9 +26,9 @@ const (
 // It returns roughly how many messages have moved. maxPerSecond can be up to 500; with zero, SQS
 // chooses the rate.
 //
-// If target is nil, each message goes back to the queue from which SQS has moved it. This fails for
-// messages that a pubsub.Consumer has put into the dead-letter queue, because SQS does not know
-// where they came from. So it is better to name the queue.
+// If target is nil, each message goes back to the queue from which it came. SQS stops at a copy that
+// a pubsub.Consumer has sent. Redrive then moves the rest itself, one at a time, which is slower.
+// It fails at a copy without [pubsub.DeadLetterSource]. So it is better to name the queue.
 //
 // If SQS throttles a call or its answer is lost, Redrive tries again for up to two minutes.
 //
@@ -43,6 +45,9 @@ func (q *Queue) Redrive(ctx context.Context, target *Queue, maxPerSecond int) (m
 	}
 	if err == nil {
 		err = t.wait(ctx)
+	}
+	if t.reason == "CouldNotDetermineMessageSource" && t.moved < t.total {
+		err = t.moveRest(ctx, maxPerSecond)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxStopTime)
@@ -68,6 +73,7 @@ type moveTask struct {
 	status     string  // empty until SQS lists the task
 	reason     string  // of a failure
 	moved      int
+	total      int // messages in the queue at the start
 }
 
 type taskEntry = types.ListMessageMoveTasksResultEntry
@@ -122,6 +128,62 @@ func (t *moveTask) wait(ctx context.Context) error {
 	}
 }
 
+// moveRest moves the messages that a failed task has left.
+func (t *moveTask) moveRest(ctx context.Context, maxPerSecond int) (err error) {
+	for err == nil && t.moved < t.total {
+		next := time.Now().Add(time.Second / time.Duration(cmp.Or(maxPerSecond, 500)))
+		err = persist(ctx, t.moveOne)
+		sleep(ctx, time.Until(next))
+	}
+	return err
+}
+
+func (t *moveTask) moveOne(ctx context.Context) error {
+	msgs, err := t.q.Receive(ctx, memsqs.ReceiveInput{WaitTime: new(redrivePoll), VisibilityTimeout: new(maxOutage / 4)})
+	if err != nil {
+		return err
+	}
+	if len(msgs) == 0 { // wait only for messages in flight
+		stats, err := t.q.Stats(ctx)
+		if err == nil && stats.Messages == 0 {
+			t.total = t.moved
+		}
+		return err
+	}
+	m := msgs[0]
+	if err = t.q.sendBack(ctx, m); err != nil {
+		t.q.ChangeVisibility(ctx, m.ReceiptHandle, 0) // if this fails, m comes back later
+	} else if err = t.q.Delete(ctx, m.ReceiptHandle); err == nil {
+		t.moved++
+	}
+	return err
+}
+
+// sendBack sends a copy of a dead letter to its source.
+func (q *Queue) sendBack(ctx context.Context, m memsqs.Message) error {
+	unknown := &memsqs.Error{Code: memsqs.ErrNoSource, Queue: q.Name(), Detail: "the redrive is FAILED: CouldNotDetermineMessageSource; name a queue for message " + m.ID}
+	source := q.sibling(cmp.Or(m.DeadLetterSource, m.Attributes[pubsub.DeadLetterSource].StringValue))
+	if source.Name() == "" {
+		return unknown
+	}
+	if m.DeadLetterSource == "" { // any sender can set the attribute
+		if s, err := source.Settings(ctx); err != nil {
+			return err
+		} else if dead, ok := s.DeadLetterQueue.(*Queue); !ok || dead.url != q.url {
+			return unknown
+		}
+		for _, name := range []string{pubsub.DeadLetterSource, pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount} {
+			delete(m.Attributes, name) // the source may have no room for them
+		}
+	}
+	in := memsqs.SendInput{Body: m.Body, Attributes: m.Attributes, TraceHeader: m.TraceHeader, GroupID: m.GroupID}
+	if q.FIFO() {
+		in.DeduplicationID = m.ID // rule 16.4
+	}
+	_, err := source.Send(ctx, in)
+	return err
+}
+
 // stop cancels the task, if it runs.
 func (t *moveTask) stop(ctx context.Context) error {
 	if t.handle == nil && t.unanswered {
@@ -156,6 +218,7 @@ func (t *moveTask) update(ctx context.Context) error {
 		if earlier[task.StartedTimestamp] < 0 && aws.ToString(task.DestinationArn) == aws.ToString(t.in.DestinationArn) {
 			t.handle, t.moved = task.TaskHandle, int(task.ApproximateNumberOfMessagesMoved)
 			t.status, t.reason = aws.ToString(task.Status), aws.ToString(task.FailureReason)
+			t.total = int(aws.ToInt64(task.ApproximateNumberOfMessagesToMove))
 			break
 		}
 	}

@@ -3,6 +3,7 @@ package awssqs_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
 	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -182,5 +184,50 @@ func TestRedriveWaitsUntilItsTaskIsListed(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 2, moved)
 		require.Zero(t, server.Queue("dead").Stats().Messages)
+	})
+}
+
+func sendCopy(t *testing.T, dead *awssqs.Queue, source string) {
+	_, err := dead.Send(t.Context(), memsqs.SendInput{Body: "copy", Attributes: map[string]memsqs.Attribute{pubsub.DeadLetterSource: {DataType: "String", StringValue: source}}})
+	require.NoError(t, err)
+}
+
+func TestRedriveOfCopiesSurvivesLostAnswers(t *testing.T) {
+	for operation, want := range map[string]int{"ReceiveMessage": 5, "SendMessage": 6, "DeleteMessage": 5} {
+		synctest.Test(t, func(t *testing.T) {
+			server, dead := newDeadLetters(t)
+			sendCopy(t, dead, "orders")
+			sendCopy(t, dead, "orders")
+			server.Fail(1, operation, memsqstest.LostAnswer)
+			_, err := dead.Redrive(t.Context(), nil, 1)
+			require.NoError(t, err)
+			require.Zero(t, server.Queue("dead").Stats().Messages)
+			require.Equal(t, want, server.Queue("orders").Stats().Messages)
+		})
+	}
+}
+
+func TestRedriveSendsACopyOnlyToASourceOfItsQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, dead := newDeadLetters(t)
+		sendCopy(t, dead, "other")
+		_, err := dead.Redrive(t.Context(), nil, 0)
+		require.ErrorIs(t, err, memsqs.ErrNoSource)
+		require.Equal(t, 1, server.Queue("dead").Stats().Visible)
+	})
+}
+
+func TestDeadLettersDoNotEachAskForSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dead, err := memsqs.NewQueue(memsqs.Config{Name: "dead"})
+		require.NoError(t, err)
+		inner := newQueue(t, memsqs.Config{Retention: time.Hour, DeadLetterQueue: dead, MaxReceiveCount: 1})
+		q, l := behindLink(t, inner)
+		require.NoError(t, l.server.Add(dead))
+		concurrently(50, func(int) { inner.Send(t.Context(), memsqs.SendInput{Body: "m"}) })
+		c := pubsub.Consumer{Queue: q, Logger: slog.New(slog.DiscardHandler), Handler: func(context.Context, memsqs.Message) error { return assert.AnError }}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, 50, dead.Stats().Messages)
+		require.Less(t, int(l.requests.Load()), 150)
 	})
 }

@@ -50,7 +50,7 @@ func (q *Queue) share(ctx context.Context, entry *sendEntry) (memsqs.SendResult,
 	b := s.open
 	if b == nil || b.ctx.Err() != nil {
 		b = &batch{results: make(map[*sendEntry]memsqs.SendResult)}
-		b.ctx, b.cancel = context.WithCancel(context.Background())
+		b.ctx, b.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		s.open, b.timer = b, time.AfterFunc(shareWait, func() { q.sendShared(b) })
 	}
 	if b.entries = append(b.entries, entry); len(b.entries) == 10 {

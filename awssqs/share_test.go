@@ -154,6 +154,7 @@ func TestSharedRequestGivesEachCallerItsOwnError(t *testing.T) {
 				if i == 3 {
 					in, is = bad, want
 				}
+				in.Shareable = true
 				_, err := q.Send(t.Context(), in)
 				assert.ErrorIs(t, err, is)
 			})
@@ -169,7 +170,7 @@ func TestFailureOfASharedRequestIsNotRepeated(t *testing.T) {
 		inner.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
 		q, l := behindLink(t, inner)
 		concurrently(26, func(int) {
-			_, err := q.Send(t.Context(), memsqs.SendInput{Body: "m"})
+			_, err := q.Send(t.Context(), memsqs.SendInput{Body: "m", Shareable: true})
 			assert.ErrorContains(t, err, "ServiceUnavailable")
 		})
 		require.EqualValues(t, 17, l.requests.Load())
@@ -187,11 +188,11 @@ func TestCallerLeavesASharedRequest(t *testing.T) {
 			concurrently(2, func(i int) {
 				ctx, cancel := context.WithTimeout(t.Context(), timeouts[i])
 				defer cancel()
-				_, err := q.Send(ctx, memsqs.SendInput{Body: "m"})
+				_, err := q.Send(ctx, memsqs.SendInput{Body: "m", Shareable: true})
 				assert.Equal(t, ctx.Err(), err)
 				assert.Equal(t, min(timeouts[i], roundTrip+2*time.Millisecond), time.Since(began))
 			})
-			_, err := q.Send(t.Context(), memsqs.SendInput{Body: "next"})
+			_, err := q.Send(t.Context(), memsqs.SendInput{Body: "next", Shareable: true})
 			require.NoError(t, err)
 			require.Equal(t, 16+arrive+1, inner.Stats().Messages)
 		})
@@ -208,7 +209,24 @@ func TestMiddlewareSeesTheContextOfEachSend(t *testing.T) {
 			return next.HandleBuild(ctx, in)
 		})
 		q, _ := behindLink(t, newQueue(t, memsqs.Config{}), sqs.WithAPIOptions(func(s *middleware.Stack) error { return s.Build.Add(add, middleware.After) }))
-		concurrently(100, func(i int) { q.Send(context.WithValue(t.Context(), key{}, i+1), memsqs.SendInput{Body: "m"}) })
+		concurrently(100, func(i int) {
+			q.Send(context.WithValue(t.Context(), key{}, i+1), memsqs.SendInput{Body: "m", Shareable: true})
+		})
 		require.EqualValues(t, 5050, sum.Load())
+	})
+}
+
+func TestServerThatKnowsOnlySendMessageGetsEachMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inner := newQueue(t, memsqs.Config{})
+		q, l := behindLink(t, inner)
+		l.server.Fail(-1, "SendMessageBatch", memsqstest.Code("ServiceUnavailable"))
+		concurrently(100, func(int) { q.Send(t.Context(), memsqs.SendInput{Body: "m"}) })
+		require.EqualValues(t, 100, l.requests.Load())
+		for attempts := 1; attempts <= 2; attempts++ {
+			p := pubsub.Publisher{Queue: q, Attempts: attempts, Backoff: pubsub.Constant(0)}
+			concurrently(100, func(int) { p.Publish(t.Context(), memsqs.SendInput{Body: "m"}) })
+		}
+		require.Equal(t, 300, inner.Stats().Messages)
 	})
 }

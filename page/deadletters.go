@@ -21,7 +21,7 @@ const (
 )
 
 // deadLetterAttributes describe an old failure, so a message loses them when it is sent again.
-var deadLetterAttributes = []string{pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount}
+var deadLetterAttributes = []string{pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount, pubsub.DeadLetterSource}
 
 // hasDeadLetters reports whether q is a dead-letter queue. If only a Consumer names it as one, no
 // configuration says so, and its oldest message decides.

@@ -384,3 +384,55 @@ func TestLogOfDeadLetters(t *testing.T) {
 		})
 	}
 }
+
+type tee struct {
+	pubsub.Sender
+	second pubsub.Sender
+}
+
+func (q tee) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	if _, err := q.Sender.Send(ctx, in); err != nil {
+		return memsqs.SendResult{}, err
+	}
+	return q.second.Send(ctx, in)
+}
+
+type openTee struct{ tee }
+
+func (q openTee) Unwrap() pubsub.Sender { return q.Sender }
+
+func TestDeadLetterForTwoQueuesReachesBoth(t *testing.T) {
+	for _, open := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			q, dead, audit := newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{})
+			send(t, q, "a")
+			j, both := newJournal(), tee{dead, &flaky{Sender: audit, fault: inCalls(slices.Repeat([]fault{{err: errThrottled}}, 40)...)}}
+			c := &pubsub.Consumer{Queue: q, DeadLetterQueue: both, Hooks: j.hooks(), Backoff: pubsub.Constant(time.Second), Handler: j.failing(99, pubsub.Permanent(errThrottled))}
+			if open {
+				c.DeadLetterQueue = openTee{both}
+			}
+			runFor(t, c, time.Hour)
+			require.Equal(t, []string{"a"}, bodies(audit))
+			require.Equal(t, open, dead.Stats().Messages == 1, "a move happens once")
+			require.Empty(t, bodies(q))
+			require.Empty(t, j.of("lost"))
+			require.Len(t, j.of("deadLettered", "deleted"), 2)
+		})
+	}
+}
+
+func TestStoredNumberThatASendRefusesBecomesADeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for dataType, dead := range map[string]memsqs.AnyQueue{"Number": newQueue(t, memsqs.Config{}), "String": newFIFOQueue(t, memsqs.Config{})} {
+			r := memsqs.Record{Position: memsqs.Position{Number: 1, DueNumber: 1}}
+			r.State, r.Message = memsqs.Visible, memsqs.Message{
+				ID: "00000000-0000-4000-8000-000000000000", Body: "a", SentAt: time.Now(),
+				Attributes: map[string]memsqs.Attribute{"n": {DataType: "Number", StringValue: "1e126"}},
+			}
+			q := newQueue(t, memsqs.Config{Snapshot: &memsqs.Snapshot{Key: [2]uint64{1, 2}, Messages: slices.Values([]memsqs.Record{r})}})
+			runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: dead, Handler: newJournal().failing(9, pubsub.Permanent(errThrottled))}, time.Second)
+			require.Equal(t, "throttled", reason(t, dead))
+			require.Equal(t, memsqs.Attribute{DataType: dataType, StringValue: "1e126"}, dead.Peek(1)[0].Attributes["n"])
+		}
+	})
+}

@@ -69,7 +69,9 @@
 //
 // On Amazon SQS, a Consumer follows the redrive policy. It needs sqs:GetQueueAttributes for its
 // queue, and sqs:SendMessage for the dead-letter queue. Without them, SQS makes the dead letters,
-// which have no reason. The Consumer's DeadLetterQueue and MaxReceiveCount replace the first permission.
+// which have no reason and call no hook. SQS also does so if a wrapper has changed the message, or if
+// it has no room for [DeadLetterSource]. To always send a copy of the message as the handler got it,
+// set the Consumer's DeadLetterQueue and MaxReceiveCount.
 //
 // The Consumer puts a message into the dead-letter queue when its handler returns a [Permanent] error, or when the last of
 // MaxReceiveCount attempts has failed. The dead letter says what went wrong: it has the attributes
@@ -77,9 +79,9 @@
 // cannot delete the message, the message is in both queues. If the dead-letter queue is down after a last attempt, the Consumer
 // keeps the message and tries for an hour. Then it logs an error and gives the message back.
 //
-// When the cause is repaired, move the messages back with Redrive. On Amazon SQS, name the queue to which they should go,
-// because SQS does not know where a copy came from. A copy is made of the message as it was received. If
-// your wrapper of the queue decrypts messages, set a DeadLetterQueue that encrypts them.
+// When the cause is repaired, move the messages back with Redrive. SQS does not know where a copy
+// came from, so name the queue to which it should go. Only the Redrive of package awssqs reads
+// [DeadLetterSource].
 //
 // # Priorities
 //

@@ -16,6 +16,7 @@ import (
 const (
 	DeadLetterReason       = "dead-letter-reason"        // the text of the handler's error, at most 1,000 bytes
 	DeadLetterReceiveCount = "dead-letter-receive-count" // how often the message was received, a Number
+	DeadLetterSource       = "dead-letter-source"        // the name of the queue; only if the Consumer follows a redrive policy of SQS
 )
 
 // Permanent returns an error that tells a [Consumer] that the message can never be handled.
@@ -62,6 +63,8 @@ type failure struct {
 	final  bool          // after a release, the message would leave without another attempt
 	hasty  bool          // the default backoff has spent the attempts
 	at     instant
+
+	reported bool // as a dead letter
 }
 
 // An outlook says which attempts a message has left.
@@ -78,7 +81,10 @@ type outlook struct {
 type target struct {
 	Sender
 	Description
-	found bool // in the redrive policy of a distant queue; the program may not be allowed to use it
+
+	// source names the distant queue whose redrive policy has led here, if any. That queue moves the
+	// message itself if the Consumer cannot send a copy.
+	source string
 }
 
 // newTarget returns nil for a nil queue of any type.
@@ -91,7 +97,10 @@ func newTarget(q Sender) *target {
 
 // wraps reports whether t is known to lead to the same queue as other.
 func (t *target) wraps(other *target) bool {
-	return other.direct && t.Local == other.Local || t.Name() != "" && t.Name() == other.Name()
+	if t.Local != nil && other.Local != nil {
+		return memsqs.SameQueue(t.Local, other.Local)
+	}
+	return t.Name() != "" && t.Name() == other.Name()
 }
 
 // reasonOf returns the text of an error as a value that an attribute can have.

@@ -120,6 +120,14 @@ type withPolicy struct {
 
 func (q withPolicy) Settings(context.Context) (pubsub.Settings, error) { return q.settings, nil }
 
+func (q withPolicy) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	msgs, err := q.Receiver.Receive(ctx, in)
+	for _, m := range msgs {
+		in.Copies <- m
+	}
+	return msgs, err
+}
+
 func TestCopyNeverBypassesTheDeadLetterQueueOfTheConsumer(t *testing.T) {
 	for same, want := range map[bool]string{true: "throttled", false: ""} {
 		synctest.Test(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ var (
 type lease struct {
 	*memsqs.Message             // its Attributes belong to the handler: see original
 	attributes      []attribute // a copy of the map would cost a third more time for each message
+	intact          bool        // it comes from a distant queue, and no wrapper has changed it
 
 	set    *leases
 	ctx    context.Context // ends with the lease, the Grace or the handler
@@ -129,10 +131,13 @@ type question struct {
 
 // newLease returns the lease of a message that is hidden for the time left, out of length. Earlier
 // tries of its receive have spent some of its 12 hours. The state need not be locked.
-func (s *leases) newLease(m *memsqs.Message, now instant, age, length, left, spent time.Duration) *lease {
+func (s *leases) newLease(m *memsqs.Message, copies []memsqs.Message, now instant, age, length, left, spent time.Duration) *lease {
 	l := &lease{Message: m, set: s, received: now, age: age, length: length, deadline: now.add(left), timeLeft: s.timeout}
 	l.limit = l.deadline.add(s.longest - length - spent)
 	l.ctx, l.cancel = context.WithCancelCause(s.report.ctx)
+	l.intact = slices.ContainsFunc(copies, func(c memsqs.Message) bool {
+		return c.ReceiptHandle == m.ReceiptHandle && c.Body == m.Body && c.GroupID == m.GroupID && reflect.DeepEqual(c.Attributes, m.Attributes)
+	})
 	l.attributes = make([]attribute, 0, len(m.Attributes))
 	for name, a := range m.Attributes {
 		a.BinaryValue = slices.Clone(a.BinaryValue)
@@ -444,13 +449,16 @@ func (l *lease) deleted(err error, now instant) {
 	}
 }
 
-// copied applies the answer of the dead-letter queue to a copy of the message.
-func (l *lease) copied(err error) {
-	switch err {
-	case nil:
-		l.enter(deleting)
-	case errTryAgain:
+// deadLettered applies the answer of the dead-letter queue.
+func (l *lease) deadLettered(err error, moved bool, now instant) {
+	switch {
+	case err == errTryAgain:
 		l.enter(deadLettering)
+		l.setSettling(moved) // then no other receiver can get the message
+	case moved:
+		l.deleted(nil, now)
+	case err == nil:
+		l.enter(deleting)
 	default:
 		l.enter(releasing)
 	}

@@ -22,7 +22,7 @@ func leasesOf(t *testing.T, ids ...string) *leases {
 		track: func(string, instant) {}, length: 30 * time.Second, longest: time.Hour,
 	}
 	for _, id := range ids {
-		s.add(s.newLease(&memsqs.Message{ID: id, ReceiveCount: 1}, second(0), 0, s.length, s.length, 0))
+		s.add(s.newLease(&memsqs.Message{ID: id, ReceiveCount: 1}, nil, second(0), 0, s.length, s.length, 0))
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,7 +21,8 @@ type policy struct {
 	attempts int     // of the Consumer
 	warned   *warnings
 
-	running int // goroutines that may be asking a queue
+	found   settingsCache // of the dead-letter queue in a redrive policy
+	running int           // goroutines that may be asking a queue
 }
 
 // warnings says what a Consumer has warned of.
@@ -96,21 +98,21 @@ func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.
 // outlook asks the queue about a message. The state must not be locked.
 func (p *policy) outlook(l *lease) *outlook {
 	o := &outlook{target: p.target, attempts: p.attempts}
-	receives := l.ReceiveCount
+	m, receives := l.original(), l.ReceiveCount
 	if l.DeadLetterSource != "" { // receives in another queue do not count (rule 15.14)
-		if earlier, _ := strconv.Atoi(l.original().Attributes[DeadLetterReceiveCount].StringValue); 0 < earlier && earlier < receives {
+		if earlier, _ := strconv.Atoi(m.Attributes[DeadLetterReceiveCount].StringValue); 0 < earlier && earlier < receives {
 			receives -= earlier
 		}
 	}
 	s := p.settings(p.queue.Description)
+	intact := l.intact
 	if now, q := p.queue.loop.clock.read(), p.queue.Local; q != nil {
 		n, left, err := memsqs.Progress(q, l.ReceiptHandle)
 		if err == nil {
 			receives, o.expires = n, now.add(left)
 		}
-		if p.queue.embedded || !errors.Is(err, memsqs.ErrReceiptHandleIsInvalid) { // a wrapper can have its own handles
-			o.origin = &memsqs.Origin{Queue: q, Message: l.original()}
-		}
+		o.origin = &memsqs.Origin{Queue: q, Message: m}
+		intact = p.queue.embedded || !errors.Is(err, memsqs.ErrReceiptHandleIsInvalid) // a wrapper's own handle allows no move
 	} else if restarted := l.DeadLetterSource != "" && l.SequenceNumber != ""; !restarted && !l.SentAt.IsZero() { // rule 15.6
 		// A message that seems to have come after its retention shows that the clocks differ.
 		if s.Retention > 0 && l.age < s.Retention+time.Minute {
@@ -122,13 +124,20 @@ func (p *policy) outlook(l *lease) *outlook {
 	case own == nil:
 		o.unlimited = o.attempts == 0 && s.MaxReceiveCount == 0 && s.MaxMessageSize > 0 // without a size, it has not told its policy
 	case o.attempts > 0 && o.attempts <= s.MaxReceiveCount, p.warned.denied.Load():
+	case !intact: // a copy could be decrypted, or lack a part that the wrapper's delete removes
 	case distant && o.target != nil && !o.target.wraps(own): // a copy must not bypass the user's Sender
 	default:
 		if !distant || l.DeadLetterSource == "" { // or else receives may be too high
 			o.attempts = s.MaxReceiveCount
 		}
-		if o.target == nil || receives >= o.attempts && !o.target.wraps(own) {
-			o.target, own.found = own, distant
+		if o.target != nil && o.target.wraps(own) {
+			*own = *o.target
+		}
+		if distant {
+			own.source, own.cache = cmp.Or(p.queue.Name(), "unknown"), &p.found
+		}
+		if o.target == nil || o.attempts == s.MaxReceiveCount && receives >= o.attempts {
+			o.target = own
 		}
 	}
 	o.last = o.attempts > 0 && receives >= o.attempts

@@ -281,6 +281,11 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 	if v.queue.Local != nil && !v.cancels {
 		in.EndWait = c.poll.Done()
 	}
+	var copied chan memsqs.Message
+	if v.queue.distant() {
+		copied = make(chan memsqs.Message, maxBatchEntries)
+		in.Copies = copied
+	}
 	for began := c.began; ; {
 		msgs, err := v.queue.calls.Receive(ctx, in)
 		if len(msgs) == 0 {
@@ -295,10 +300,14 @@ func (v *receiver) collect(c *receiveCall, all []*lease) ([]*lease, error) {
 		if hook := v.queue.loop.report.Received; hook != nil && v.queue.stop.calls.Err() == nil {
 			hook(msgs, now.sub(began))
 		}
+		var copies []memsqs.Message
+		for len(copied) > 0 {
+			copies = append(copies, <-copied)
+		}
 		for i := range msgs {
 			// The lease began during the receive. InvisibleUntil says when, unless wall is wrong.
 			left := min(max(msgs[i].InvisibleUntil.Sub(wall), c.timeout-now.sub(c.began)), c.timeout)
-			all = append(all, v.leases.newLease(&msgs[i], now, max(0, wall.Sub(msgs[i].SentAt)), c.timeout, left, min(c.began.sub(c.first), attemptMemory)))
+			all = append(all, v.leases.newLease(&msgs[i], copies, now, max(0, wall.Sub(msgs[i].SentAt)), c.timeout, left, min(c.began.sub(c.first), attemptMemory)))
 		}
 		if len(msgs) < in.MaxMessages || len(all) >= c.most || now.sub(c.began) > quick {
 			return all, nil

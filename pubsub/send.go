@@ -207,7 +207,11 @@ func (s *publishing) send(call []*outgoing) ([]memsqs.SendResult, error) {
 		defer cancel()
 	}
 	if len(call) == 1 {
-		result, err := s.Queue.Send(ctx, call[0].SendInput)
+		in := call[0].SendInput
+		if call[0].failures == 0 && s.attempts() > 1 && s.queue.distant() {
+			in.Shareable = true // if that fails, the message still gets a request of its own
+		}
+		result, err := s.Queue.Send(ctx, in)
 		return []memsqs.SendResult{result}, err
 	}
 	in := make([]memsqs.SendInput, len(call))

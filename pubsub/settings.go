@@ -39,7 +39,7 @@ type settingsCache struct {
 // request also returns its error, so that you can log it.
 func (d Description) Settings(ctx context.Context) (Settings, error) {
 	c := d.cache
-	if c == nil {
+	if c == nil || d.Local != nil {
 		cfg := d.Config()
 		return Settings{cfg.Retention, cfg.MaxMessageSize, cfg.DeadLetterQueue, cfg.MaxReceiveCount}, nil
 	}

@@ -3,12 +3,16 @@ package ways
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/awssqs"
+	"github.com/memsqs/memsqs/awssqs/awssqstest"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -80,5 +84,61 @@ func TestMessageStaysIfTheDeadLetterQueueIsClosed(t *testing.T) {
 		dead.Close()
 		require.ErrorIs(t, e.drain(q, c), context.DeadlineExceeded)
 		require.Equal(t, []string{"a"}, bodies(q))
+	})
+}
+
+func TestDeadLettersOfAPolicyGoBackToTheirSources(t *testing.T) {
+	onEachWay(t, func(t *testing.T, e *env) {
+		dead := e.create(memsqs.Config{Name: "dead"})
+		var sources []memsqs.AnyQueue
+		for _, name := range []string{"a", "b"} {
+			q := e.create(memsqs.Config{Name: name, DeadLetterQueue: dead, MaxReceiveCount: 2})
+			in := messages(name+"1", name+"2", name+"3")
+			in[2].Attributes = make(map[string]memsqs.Attribute)
+			for i := range 10 {
+				in[2].Attributes[fmt.Sprint("n", i)] = memsqs.Attribute{DataType: "String", StringValue: "v"}
+			}
+			_, err := q.SendBatch(t.Context(), in)
+			require.NoError(t, err)
+			require.NoError(t, e.drain(q, &pubsub.Consumer{Handler: hopeless}))
+			sources = append(sources, q)
+		}
+		var moved int
+		var err error
+		if e.sdk {
+			moved, err = awssqs.NewQueue(awssqstest.NewClient(e.server), dead.Config().Name).Redrive(t.Context(), nil, 0)
+		} else {
+			moved, err = dead.Redrive(t.Context(), nil, 0)
+		}
+		require.NoError(t, err)
+		require.Equal(t, 6, moved)
+		require.Empty(t, bodies(dead))
+		require.ElementsMatch(t, []string{"a1", "a2", "a3"}, bodies(sources[0]))
+		require.ElementsMatch(t, []string{"b1", "b2", "b3"}, bodies(sources[1]))
+	})
+}
+
+type decoding struct{ unwrapping }
+
+func (q decoding) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	msgs, err := q.queue.Receive(ctx, in)
+	for i, m := range msgs {
+		msgs[i].Body = strings.ToLower(m.Body)
+		delete(m.Attributes, "encoding")
+	}
+	return msgs, err
+}
+
+func TestDeadLetterOfAPolicyStaysEncoded(t *testing.T) {
+	onEachWay(t, func(t *testing.T, e *env) {
+		dead := e.create(memsqs.Config{Name: "dead"})
+		q := e.create(memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 2})
+		encoding := memsqs.Attribute{DataType: "String", StringValue: "upper"}
+		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "SECRET", GroupID: "g", Attributes: map[string]memsqs.Attribute{"encoding": encoding}})
+		require.NoError(t, err)
+		c := pubsub.Consumer{Queue: decoding{unwrapping{e.reach(q)}}, Handler: hopeless, Logger: quiet}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, []string{"SECRET"}, bodies(dead))
+		require.Equal(t, encoding, dead.Peek(1)[0].Attributes["encoding"])
 	})
 }

@@ -39,15 +39,26 @@ func TestSQSMovesTheMessageIfAPermissionIsMissing(t *testing.T) {
 	}
 }
 
-func TestKindsStayApartIfAPermissionIsMissing(t *testing.T) {
-	e := &env{way: ways["SDK"], t: t, fifo: true, server: sqshttp.NewServer(sqshttp.Options{})}
-	e.server.Fail(-1, "GetQueueAttributes", memsqstest.Code("AccessDenied"))
-	q := e.create(memsqs.Config{Name: "jobs"})
-	in := messages("17", "17")
-	in[0].ContentPrefix, in[1].ContentPrefix = "paid", "shipped"
-	_, err := e.sender(q).SendBatch(t.Context(), in)
-	require.NoError(t, err)
-	require.Len(t, bodies(q), 2)
+func TestContentBasedDeduplicationIsNeverAssumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &env{way: ways["SDK"], t: t, fifo: true, server: sqshttp.NewServer(sqshttp.Options{})}
+		q := e.create(memsqs.Config{Name: "jobs"})
+		s := e.sender(q)
+		sendLater := func(code string) error {
+			if time.Sleep(10 * time.Minute); code != "" {
+				e.server.Fail(1, "GetQueueAttributes", memsqstest.Code(code))
+			}
+			_, err := s.Send(t.Context(), memsqs.SendInput{Body: "17", GroupID: "g", ContentPrefix: "paid"})
+			return err
+		}
+		require.ErrorContains(t, sendLater("ServiceUnavailable"), "ServiceUnavailable")
+		require.NoError(t, sendLater("AccessDenied"))
+		require.NoError(t, sendLater(""))
+		require.NoError(t, q.Configure(func(c *memsqs.Config) { c.ContentBasedDeduplication = false }))
+		require.ErrorIs(t, sendLater(""), memsqs.ErrInvalidParameterValue)
+		require.ErrorIs(t, sendLater("AccessDenied"), memsqs.ErrInvalidParameterValue)
+		require.Len(t, bodies(q), 2)
+	})
 }
 
 type interceptor struct{}
@@ -74,7 +85,7 @@ func TestConcurrentSendsKeepTheirTraces(t *testing.T) {
 			for i := range byte(100) {
 				span := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1, i}, SpanID: trace.SpanID{1}})
 				all.Go(func() {
-					s.Send(trace.ContextWithSpanContext(t.Context(), span), memsqs.SendInput{Body: span.TraceID().String()})
+					s.Send(trace.ContextWithSpanContext(t.Context(), span), memsqs.SendInput{Body: span.TraceID().String(), Shareable: true})
 				})
 			}
 			all.Wait()
