@@ -45,11 +45,8 @@ type dialect struct {
 // the ids of lost rows to new ones.
 type rowID struct{ id, createdAt int64 }
 
-// idIn returns a condition that is true for the given rows.
-//
-// The table is nearly empty most of the time. Then PostgreSQL gives prepared statements plans that
-// read all rows, and keeps them for a while when a backlog comes. So statements that change many
-// rows have their ids in the text, and no statement has a join, which would take quadratic time.
+// idIn returns a condition that is true for the given rows. With the ids in its text, a statement
+// gets a plan for the current size of the table.
 func (d *dialect) idIn(rows ...rowID) string {
 	var both []byte
 	for _, r := range rows {
@@ -133,6 +130,9 @@ func (b *Box) open(ctx context.Context) error {
 		// crash. A failure does not matter if another process has won the race to apply it.
 		script, failure := fs.ReadFile(Schema(), file)
 		if failure == nil {
+			if b.dialect == postgres && version == 0 {
+				script = fmt.Appendf(script, `COMMENT ON TABLE memsqs_outbox IS '%s'`, notShared)
+			}
 			_, failure = b.db.ExecContext(ctx, strings.ReplaceAll(string(script), "memsqs_outbox", table))
 		}
 		if version, err = b.version(ctx); version <= before {
@@ -145,20 +145,30 @@ func (b *Box) open(ctx context.Context) error {
 	return err
 }
 
+// notShared is the comment of a table that New has created. Other tables come from a migration tool
+// or from release a900f03, and programs may rely on finding them anywhere in their search_path.
+const notShared = "memsqs: for programs whose search_path starts with this schema"
+
 // openPostgres adds the schema to b.table, so that the search_path of a transaction does not matter.
 func (b *Box) openPostgres(ctx context.Context) error {
-	var first, found, syncCommit string
+	var first, found, comment, syncCommit string
 	err := b.db.QueryRowContext(ctx, `SELECT coalesce(quote_ident(current_schema()), ''),
 		coalesce((SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass($1)), ''),
-		current_setting('synchronous_commit')`, b.table).Scan(&first, &found, &syncCommit)
+		coalesce(obj_description(to_regclass($1), 'pg_class'), ''),
+		current_setting('synchronous_commit')`, b.table).Scan(&first, &found, &comment, &syncCommit)
 	switch {
 	case err != nil:
 		return err
 	case first == "":
 		return errors.New("no schema of the search_path exists; create one")
 	case found != "" && found != first && !b.opts.ManualMigration: // new tables would hide their rows
-		return fmt.Errorf("the table %s is in schema %s, but the search_path starts with %s; set a Namespace for an outbox of your own, or ManualMigration to use that one", b.table, found, first)
-	case syncCommit == "off":
+		err := fmt.Errorf("the table %s is in schema %s, but the search_path starts with %s; set a Namespace for an outbox of your own, or ManualMigration to use that one", b.table, found, first)
+		if comment == notShared {
+			return err
+		}
+		b.opts.Logger.Warn("outbox: using tables that may belong to another service", "reason", err)
+	}
+	if syncCommit == "off" {
 		b.opts.Logger.Warn("outbox: synchronous_commit is off, so a crash of the database can undo a transaction whose messages were sent")
 	}
 	b.table = cmp.Or(found, first) + "." + b.table
@@ -192,8 +202,11 @@ func (b *Box) exec(ctx context.Context, tx Tx, statement string, args ...any) (i
 }
 
 // query returns a T for each row of a statement. The function fields says where the columns go.
+//
+// The table is nearly empty most of the time. Then PostgreSQL gives prepared queries plans that read
+// all rows, and keeps them when a backlog comes. A new number in the text gets a new plan.
 func query[T any](ctx context.Context, b *Box, fields func(*T) []any, statement string, args ...any) ([]T, error) {
-	rows, err := b.db.QueryContext(ctx, b.translate(statement), args...)
+	rows, err := b.db.QueryContext(ctx, fmt.Sprintf("/* %d */ %s", b.plans.Load(), b.translate(statement)), args...)
 	if err != nil {
 		return nil, err
 	}

@@ -163,3 +163,17 @@ func TestTablesOfAnotherSchemaAreUsedOnlyOnRequest(t *testing.T) {
 	require.Equal(t, 1, e.count("memsqs_outbox"))
 	require.Equal(t, 1, e.count(schema+"."+opts.Namespace+"_memsqs_outbox"))
 }
+
+func TestOlderTablesAreFoundInALaterSchema(t *testing.T) {
+	e, first := onPostgres(t), onPostgres(t)
+	e.exec(string(must(os.ReadFile("testdata/schema1-postgres.sql"))))
+	e.box(newQueue())
+	var schema string
+	require.NoError(t, e.db.QueryRow(`SELECT current_schema()`).Scan(&schema))
+	first.db.SetMaxOpenConns(1)
+	first.exec(`SELECT set_config('search_path', current_schema() || ',' || $1, FALSE)`, schema)
+	var log strings.Builder
+	box := first.boxWith(outbox.Options{Logger: logTo(&log)})
+	require.True(t, must(box.Cancel(ctx, first.db, "reminder")))
+	require.Contains(t, log.String(), "set a Namespace")
+}

@@ -3,6 +3,7 @@ package outbox
 import (
 	"context"
 	"encoding/json"
+	"math/bits"
 	mathrand "math/rand/v2"
 	"slices"
 	"time"
@@ -47,6 +48,11 @@ func (r *relay) firstDue(ctx context.Context) ([]dueRow, error) {
 	all, err := query(ctx, r.Box, func(d *dueRow) []any {
 		return []any{&d.id, &d.createdAt, &d.sendAt, &d.size, &d.group, &d.cancellable, &d.afterRefusal}
 	}, list(`send_at <= 0`)+` UNION ALL `+list(`send_at BETWEEN 1 AND $2`)+` ORDER BY send_at, id`, args...)
+	if len(all) < maxRows {
+		r.fullRounds = 0
+	} else if r.fullRounds++; r.fullRounds > 1 && bits.OnesCount(r.fullRounds) == 1 {
+		r.plans.Add(1) // less and less often, because drivers cache each text
+	}
 
 	n := slices.IndexFunc(all, func(d dueRow) bool { return d.sendAt > 0 })
 	if n < 0 {

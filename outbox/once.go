@@ -28,9 +28,9 @@ const keepHandled = 45 * 24 * time.Hour
 // Use tx for all work in the database, and do not commit it. Effects outside of tx, such as a mail,
 // can still happen twice. On SQLite, all other writers wait while handle runs.
 //
-// Two messages are the same job if they have the same [IDAttribute], body, group and attributes,
-// except for the IgnoreAttributes of [Options]. A message without an IDAttribute is recognised by
-// its ID. If handle forwards the attributes of its message, the new message is another job.
+// A job is its [IDAttribute], body, group and other attributes, so a handler can forward attributes
+// to follow-up jobs. A message that a Box has sent twice is one job, even if a wrapper has changed
+// its attributes. A message without an IDAttribute is recognised by its ID.
 //
 // Records belong to the given name and to the name of the Consumer's queue, so keep both when you
 // change the program. If the queue is not known, as without a Consumer, give each subscriber a name
@@ -48,18 +48,25 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 		if err := checkName("the id of the message", id); err != nil {
 			return pubsub.Permanent(err)
 		}
-		var effect string
 		queue := cmp.Or(m.DeadLetterSource, b.subscriber(ctx, name))
+		records := []record{{name, id}} // release a900f03 reads and writes only this one
 		if attribute.StringValue != "" {
-			effect = b.digest(queue, m.GroupID, m.Body, m.Attributes)
+			// A short label is from markSend. A long one is from the Once that handled the parent.
+			parent, send := attribute.DataType, ""
+			if len(parent) == len("String.")+sendDigits {
+				parent, send = "String", parent
+			}
+			job := digest(queue, parent, jobDigest(m.GroupID, m.Body, m.Attributes))
+			variant := variantDigest(m.Attributes)
+			records = append(records, record{id + "\x1f" + name, job}, record{id + "\x1f" + digest(name, job, send), variant})
 			// The label sets a follow-up job apart from this one, even if all else is equal. The
 			// value stays, because handlers use it as an idempotency key.
-			attribute.DataType = "String." + effect[:16]
+			attribute.DataType = "String." + digest(job, variant)[:16]
 			m.Attributes = maps.Clone(m.Attributes)
 			m.Attributes[IDAttribute] = attribute
 		}
 		err := b.transact(ctx, nil, func(tx *sql.Tx) error {
-			if err := b.record(ctx, tx, name, id, effect); err != nil {
+			if err := b.record(ctx, tx, records); err != nil {
 				return wrap("record the message", err)
 			}
 			return handle(ctx, tx, m)
@@ -68,7 +75,7 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 			return err
 		}
 		b.opts.Logger.DebugContext(ctx, "outbox: skipped a duplicate", "handler", name, "queue", queue, "id", id)
-		if queue == "" && effect != "" && !b.warned.Swap(true) {
+		if queue == "" && len(records) > 1 && !b.warned.Swap(true) {
 			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from a queue without a name; if several queues get the job, name them, or use different names for Once", "handler", name)
 		}
 		return nil
@@ -77,21 +84,28 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 
 var errDuplicate = errors.New("the job has taken effect")
 
-// record stores an effect, or returns errDuplicate.
+// A record is a row of memsqs_outbox_handled.
+type record struct{ handler, message string }
+
+// record stores the records of an effect, or returns errDuplicate.
 //
-// The first record has only the name and the id. Release a900f03 reads and writes no other, so
-// alone it stands for all jobs with that id. Each effect has a second record.
-func (b *Box) record(ctx context.Context, tx Tx, name, id, effect string) error {
-	const insert = `INSERT INTO memsqs_outbox_handled (handler, message, handled_at) SELECT $1, $2, $3 WHERE `
-	now := time.Now().UnixMicro()
-	// A concurrent delivery waits here until the first one commits or rolls back.
-	n, err := b.exec(ctx, tx, insert+b.dialect.syncCommit+` ON CONFLICT DO NOTHING`, name, id, now)
-	if err == nil && effect != "" {
-		n, err = b.exec(ctx, tx, insert+`$4 OR EXISTS (SELECT 1 FROM memsqs_outbox_handled WHERE handler = $1)
-			ON CONFLICT DO NOTHING`, id+"\x1f"+name, effect, now, n > 0)
+// Each record is a part of the one before: an id has jobs, and one send of a job has variants with
+// different attributes. A record that exists gets more parts only under the handler of its first
+// part. So an id without jobs stands for all of them, and the first send for all later sends.
+func (b *Box) record(ctx context.Context, tx Tx, records []record) error {
+	isNew, now := true, time.Now().UnixMicro()
+	for _, r := range records {
+		// A concurrent delivery waits here until the first one commits or rolls back.
+		n, err := b.exec(ctx, tx, `INSERT INTO memsqs_outbox_handled (handler, message, handled_at) SELECT $1, $2, $3
+			WHERE `+b.dialect.syncCommit+` AND ($4 OR EXISTS (SELECT 1 FROM memsqs_outbox_handled WHERE handler = $1))
+			ON CONFLICT DO NOTHING`, r.handler, r.message, now, isNew)
+		if err != nil {
+			return err
+		}
+		isNew = n > 0
 	}
-	if n == 0 {
-		return cmp.Or(err, errDuplicate)
+	if !isNew {
+		return errDuplicate
 	}
 	return nil
 }
@@ -118,14 +132,25 @@ func (b *Box) subscriber(ctx context.Context, handler string) string {
 // inTransit matches the attributes that a job gets on its way, as a dead letter or from tracing.
 var inTransit = regexp.MustCompile(`(?i)^(dead-letter-.*|traceparent|tracestate|baggage|b3|x-b3-.*|x-amzn-trace-id|uber-trace-id|uberctx-.*|ot-(tracer|baggage)-.*|sentry-trace|newrelic|_datadog|x-datadog-.*)$`)
 
-// digest identifies a job in a queue. It is stored, so never change it or inTransit.
-func (b *Box) digest(queue, group, body string, attributes map[string]memsqs.Attribute) string {
-	fields := []string{queue, cmp.Or(group, pubsub.DefaultGroup), body} // as in a FIFO queue for dead letters
+// jobDigest covers the parts of a message that no wrapper changes.
+func jobDigest(group, body string, attributes map[string]memsqs.Attribute) string {
+	group = cmp.Or(group, pubsub.DefaultGroup) // as in a FIFO queue for dead letters
+	return digest(attributes[IDAttribute].StringValue, attributes[pubsub.KindAttribute].StringValue, group, body)
+}
+
+// variantDigest covers the attributes by which a handler can set its follow-up jobs apart.
+func variantDigest(attributes map[string]memsqs.Attribute) string {
+	var fields []string
 	for _, name := range slices.Sorted(maps.Keys(attributes)) {
-		if a := attributes[name]; !inTransit.MatchString(name) && !slices.Contains(b.opts.IgnoreAttributes, name) {
+		if a := attributes[name]; name != IDAttribute && !inTransit.MatchString(name) {
 			fields = append(fields, name, a.DataType, a.StringValue, string(a.BinaryValue))
 		}
 	}
+	return digest(fields...)
+}
+
+// digest hashes the fields. Digests are stored, so never change what goes into one.
+func digest(fields ...string) string {
 	hash := sha256.New()
 	for _, field := range fields {
 		fmt.Fprintf(hash, "%d:%s", len(field), field)

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"database/sql"
-	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -97,7 +96,7 @@ func TestRecordsAreRemovedAfter45Days(t *testing.T) {
 func TestDifferentWorkIsNoDuplicate(t *testing.T) {
 	onBoth(t, func(e env) {
 		var log strings.Builder
-		box := e.boxWith(outbox.Options{IgnoreAttributes: []string{"sent-at"}, Logger: logTo(&log)})
+		box := e.boxWith(outbox.Options{Logger: logTo(&log)})
 		var got []memsqs.Message
 		once := box.Once("h", func(_ context.Context, _ *sql.Tx, m memsqs.Message) error { got = append(got, m); return nil })
 		runs := func(m memsqs.Message, attributes ...string) bool {
@@ -112,11 +111,11 @@ func TestDifferentWorkIsNoDuplicate(t *testing.T) {
 		m := memsqs.Message{Body: "x", Attributes: map[string]memsqs.Attribute{outbox.IDAttribute: text("17")}}
 		require.True(e, runs(m))
 		require.Equal(e, "17", got[0].Attributes[outbox.IDAttribute].StringValue)
-		digest := fmt.Sprintf("%.16x", sha256.Sum256([]byte("0:7:default1:x9:outbox-id6:String2:170:")))
-		require.Equal(e, 1, e.count("memsqs_outbox_handled WHERE handler = '17\x1fh' AND message = '"+digest+"'"), "users have such records")
+		require.Equal(e, 3, e.count("memsqs_outbox_handled WHERE handler || ' ' || message IN ('h 17', '17\x1fh 61ce7bc7f75a835776b682db24a6caf6', "+
+			"'17\x1fa2ca4cd41de47ee775aa90682ffb3bce e3b0c44298fc1c149afbf4c8996fb924')"), "users have such records")
 		require.False(e, runs(m))
-		require.False(e, runs(m, pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount, "traceparent", "X-B3-SpanId", "sent-at"))
-		require.True(e, runs(m, "kind"))
+		require.False(e, runs(m, pubsub.DeadLetterReason, pubsub.DeadLetterReceiveCount, "traceparent", "X-B3-SpanId"))
+		require.True(e, runs(m, "channel"))
 		require.True(e, runs(m, "kind"))
 		require.True(e, runs(memsqs.Message{Body: "y", Attributes: m.Attributes}))
 		require.True(e, runs(memsqs.Message{Body: "x", GroupID: "tenant", Attributes: m.Attributes}))
@@ -125,6 +124,70 @@ func TestDifferentWorkIsNoDuplicate(t *testing.T) {
 		require.Equal(e, 3, strings.Count(log.String(), `level=DEBUG msg="outbox: skipped a duplicate"`))
 		require.Equal(e, 1, strings.Count(log.String(), "level=WARN"))
 	})
+}
+
+func with(attributes map[string]memsqs.Attribute, name, value string) map[string]memsqs.Attribute {
+	all := map[string]memsqs.Attribute{name: text(value)}
+	maps.Copy(all, attributes)
+	return all
+}
+
+// A stamping wrapper hides its queue, and adds another request id at each send.
+type stamping struct{ pubsub.Sender }
+
+func (w stamping) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	in.Attributes = with(in.Attributes, "request", rand.Text())
+	return w.Sender.Send(ctx, in)
+}
+
+func (w stamping) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
+	result, err := w.Send(ctx, in[0]) // the test has one row
+	return []memsqs.SendResult{result}, err
+}
+
+func TestSecondSendWithOtherAttributesIsADuplicate(t *testing.T) {
+	onBoth(t, func(e env) {
+		resent, scheduled := newQueue(), newQueue()
+		box := e.boxWith(outbox.Options{Queues: queues{"scheduled": scheduled, "q": stamping{hooked{resent, func(context.Context) error {
+			if resent.Stats().Messages == 1 {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		}}}}})
+		e.send(box, e.db, "x")
+		e.run(box)
+		for _, host := range []string{"early", "late"} {
+			in := memsqs.SendInput{Body: "x", Attributes: with(nil, "host", host)}
+			require.NoError(e, box.SendAt(ctx, e.db, "scheduled", in, time.Unix(1, 0), "key"))
+			e.awaitRows(0)
+		}
+		for _, q := range []*memsqs.Queue{resent, scheduled} {
+			var effects []string
+			once := e.boxWith(outbox.Options{}).Once("h", func(_ context.Context, _ *sql.Tx, m memsqs.Message) error {
+				effects = append(effects, m.Attributes["channel"].StringValue)
+				return nil
+			})
+			copies := q.Peek(10)
+			require.Len(e, copies, 2)
+			for _, channel := range []string{"mail", "sms", "mail"} { // follow-up jobs of each copy
+				slices.Reverse(copies)
+				for _, m := range copies {
+					require.NoError(e, once(ctx, m.Message))
+					require.NoError(e, once(ctx, memsqs.Message{Body: "notify", Attributes: with(m.Attributes, "channel", channel)}))
+				}
+			}
+			assert.Equal(e, []string{"", "mail", "sms"}, effects)
+		}
+	})
+}
+
+func TestLargestMessagePassesAWrapper(t *testing.T) {
+	e, q := onSQLite(t), must(memsqs.NewQueue(memsqs.Config{MaxMessageSize: 1024}))
+	box := e.box(tracing{q})
+	e.send(box, e.db, strings.Repeat("x", 1024-53))
+	require.Equal(t, 1, e.count("memsqs_outbox WHERE size = 1024"))
+	e.run(box)
+	e.awaitRows(0)
 }
 
 func TestDeadLetterIsAJobOfItsSource(t *testing.T) {

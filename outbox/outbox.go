@@ -17,7 +17,8 @@
 //   - An outbox is a database, a schema and a Namespace. Keys, series and the names of queues and
 //     handlers belong to one outbox.
 //   - A row is its id and the microsecond of its creation. After a failover, ids are used again.
-//   - A job is its [IDAttribute] and its content. Handlers and topics copy the attribute.
+//   - A job is its [IDAttribute] and its content. Handlers and topics copy the attribute. If a Box
+//     sends a job twice, only the attributes of one send count.
 //   - An effect is a job, the queue that has delivered it, and the name for [Box.Once].
 //
 // # SQLite
@@ -40,7 +41,6 @@ import (
 	"log/slog"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,11 +64,6 @@ type Options struct {
 	// tables start with "mail_memsqs_outbox". It has up to 32 characters of a-z, 0-9 and _, and
 	// starts with a letter. Empty means the tables without a prefix.
 	Namespace string
-
-	// IgnoreAttributes names the attributes that can differ between two copies of a job, such as a
-	// timestamp that your wrapper adds at each send. [Box.Once] does not compare them. It always
-	// ignores the attributes of dead letters and of the common formats for traces.
-	IgnoreAttributes []string
 
 	// PollInterval is how often Run looks for messages of other processes, with one query. Run
 	// looks sooner after a send through the same Box, and when a scheduled message is due. Zero
@@ -97,10 +92,11 @@ type Box struct {
 	queues  map[string]pubsub.Description
 	table   string // the name of memsqs_outbox with schema and namespace
 
-	changed  signal      // there may be due rows soon
-	repeated signal      // there is a new series
-	locked   chan rowID  // due rows whose key a transaction has locked
-	warned   atomic.Bool // of a duplicate from a queue without a name
+	changed  signal       // there may be due rows soon
+	repeated signal       // there is a new series
+	locked   chan rowID   // due rows whose key a transaction has locked
+	plans    atomic.Int64 // see query
+	warned   atomic.Bool  // of a duplicate from a queue without a name
 
 	mu      sync.Mutex                   // guards the maps
 	series  map[string]*series           // by key
@@ -111,8 +107,8 @@ type Box struct {
 // New returns the outbox in db, which is SQLite 3.38 or later, or PostgreSQL. It creates the
 // tables of [Schema] if they are missing, and refuses tables of a newer version.
 //
-// On PostgreSQL, the tables belong into the first schema of the search_path. Tables in a later
-// schema may be those of another service, so New accepts them only with ManualMigration.
+// On PostgreSQL, New creates the tables in the first schema of the search_path. A program that has
+// that schema further back may be another service, so it needs a Namespace or ManualMigration.
 func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 	switch {
 	case db == nil:
@@ -134,7 +130,6 @@ func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 		}
 	}
 	opts.Queues = maps.Clone(opts.Queues)
-	opts.IgnoreAttributes = slices.Clone(opts.IgnoreAttributes)
 	opts.PollInterval = cmp.Or(opts.PollInterval, 50*time.Millisecond)
 	opts.Lease = cmp.Or(opts.Lease, 10*time.Second)
 	opts.Logger = cmp.Or(opts.Logger, slog.Default())

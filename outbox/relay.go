@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -19,10 +20,11 @@ import (
 // group from its first row on, so the first copies arrive in order.
 type relay struct {
 	*Box
-	name  string
-	queue pubsub.Description
-	turns turns // of FIFO groups
-	due   signal
+	name       string
+	queue      pubsub.Description
+	turns      turns // of FIFO groups
+	due        signal
+	fullRounds uint // in a row
 
 	owner   string    // of the lease
 	renewed time.Time // zero without the lease
@@ -88,6 +90,11 @@ func (r *relay) round(ctx, sendCtx context.Context) error {
 	for i := range rows {
 		if err := rows[i].decode(); err != nil {
 			return r.refuse(ctx, rows[i].rowID, err)
+		}
+		switch r.opts.Queues[r.name].(type) {
+		case *memsqs.Queue, *memsqs.FIFOQueue: // nothing can change the attributes
+		default:
+			markSend(r.queue, rows[i].in)
 		}
 	}
 

@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // IDAttribute is the attribute by which [Box.Once] recognises a message. A Box sets it in each
-// message. Unlike the id from the queue, it stays the same when the message is sent again or
-// redriven.
+// message. Unlike the id from the queue, its value stays the same when the message is sent again or
+// redriven. Its DataType is "String", with or without a label.
 const IDAttribute = "outbox-id"
 
 // A Tx is a transaction in the database of the Box, usually a [*sql.Tx]. Pass the [*sql.DB] for a
@@ -80,8 +81,9 @@ func (b *Box) prepare(ctx context.Context, queue string, in memsqs.SendInput, wh
 			same = append(same, "\x00"+b.opts.Namespace...)
 		}
 		in = withAttribute(in, IDAttribute, fmt.Sprintf("%.16x", sha256.Sum256(same)))
+		markSend(q, in)
 		if q.FIFO { // jobs of two kinds can share that id
-			in.DeduplicationID = cmp.Or(in.DeduplicationID, b.digest(queue, in.GroupID, in.Body, in.Attributes))
+			in.DeduplicationID = cmp.Or(in.DeduplicationID, jobDigest(in.GroupID, in.Body, in.Attributes))
 		}
 	}
 	if len(in.Attributes) > 10 {
@@ -89,6 +91,19 @@ func (b *Box) prepare(ctx context.Context, queue string, in memsqs.SendInput, wh
 	}
 	in = q.Stamp(ctx, in)
 	return in, wrap("send", check(ctx, queue, q, in))
+}
+
+const sendDigits = 5
+
+// markSend gives the IDAttribute a random label, if q has room for it. Handlers forward the label.
+// So Once can tell a second send with other attributes from a follow-up job with other attributes.
+func markSend(q pubsub.Description, in memsqs.SendInput) {
+	if old, ok := in.Attributes[IDAttribute]; ok {
+		in.Attributes[IDAttribute] = memsqs.Attribute{DataType: "String." + rand.Text()[:sendDigits], StringValue: old.StringValue}
+		if in.Size() > cmp.Or(q.Config().MaxMessageSize, 1<<20) || exceedsLimit(q, in) {
+			in.Attributes[IDAttribute] = old
+		}
+	}
 }
 
 // withAttribute sets an attribute, and leaves the caller's map alone.

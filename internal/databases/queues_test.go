@@ -68,3 +68,25 @@ func TestRowIsDeletedOnlyWhenItsMessageIsOnDisk(t *testing.T) {
 	e.awaitRows(0)
 	require.Equal(t, 1, open(t, "sqlite", path).count("backlog"))
 }
+
+// Unlike lib/pq, pgx prepares queries, so PostgreSQL keeps their plans.
+func TestSuddenBacklogIsNotReadInEachRound(t *testing.T) {
+	const rows = 15000
+	e, q := onPostgres(t), newQueue()
+	e.db.SetMaxOpenConns(1)
+	box := e.box(q)
+	e.exec(`VACUUM ANALYZE memsqs_outbox`)
+	stop := e.run(box)
+	for range 10 {
+		e.send(box, e.db, "x")
+		e.awaitRows(0)
+	}
+	e.exec(`INSERT INTO memsqs_outbox (queue, created_at, send_at, size, group_id, deduplication_id, trace_header, attributes, body)
+		SELECT 'q', 1, 0, 200, '', '', '', '{}', repeat('x', 200) FROM generate_series(1, $1)`, rows)
+	e.await("the backlog", func() bool { return q.Stats().Messages == 10+rows })
+	e.exec(`SELECT pg_stat_force_next_flush()`)
+	stop()
+	var read int
+	require.NoError(t, e.db.QueryRow(`SELECT seq_tup_read FROM pg_stat_user_tables WHERE relid = 'memsqs_outbox'::regclass`).Scan(&read))
+	require.Less(t, read, 40*rows)
+}
