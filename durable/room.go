@@ -17,7 +17,7 @@ import (
 const (
 	minReserve, maxReserve = 1 << 20, 32 << 20
 
-	rowGrowth = 128      // bytes that receives and moves can add to a message
+	rowGrowth = 512      // bytes that a message can add: receives split pages, and moves leave gaps
 	rowInWAL  = 16 << 10 // bytes that a changed row can add to the WAL
 )
 
@@ -39,7 +39,7 @@ type room struct {
 	reserve int64
 	free    int64 // for the WAL
 	spare   int64 // for new data: with the free pages of the file, and without the reserve
-	growth  int64 // is also kept out of spare; receives may have used half of it
+	growth  int64 // is also kept out of spare; plain receives usually take an eighth of it
 }
 
 func (r room) walSize() int64  { return r.reserve / 8 }
@@ -47,7 +47,7 @@ func (r room) stepRows() int64 { return max(4, r.free/4/rowInWAL) } // of one tr
 func (r room) short() bool     { return r.free < r.reserve/2 }
 
 // canGrow reports whether stored messages can grow by n bytes.
-func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4+r.growth/2 && !r.short() }
+func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4+r.growth/8 && !r.short() }
 
 func (v *volume) room() room {
 	v.mu.Lock()
@@ -66,7 +66,7 @@ func (v *volume) room() room {
 	}
 	r.reserve = min(max(minReserve, cmp.Or(r.total, r.free)/4), maxReserve)
 	r.free += min(wal, r.walSize()) - promised
-	r.growth = rowGrowth * v.messages.Load()
+	r.growth = min(rowGrowth*v.messages.Load(), (v.size.Load()-v.unused.Load())*2/3)
 	r.spare = min(r.free+v.unused.Load()-r.growth-r.reserve, r.free-r.reserve/2)
 	v.measured = time.Now()
 	return *r

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // onVolume runs the test in a process with a small volume of its own. f gets a path on that volume.
@@ -236,5 +238,48 @@ func TestCrashBetweenSteps(t *testing.T) {
 			require.NoError(t, s.Close())
 		}
 		require.Equal(t, map[int]bool{10: true, 6: true, 2: true, 0: true}, counts)
+	})
+}
+
+// Messages that leave from between others leave gaps in their pages, so moves need room.
+func TestScatteredMovesOnFullVolume(t *testing.T) {
+	onVolume(t, 16, func(path string) {
+		s, q := openOrders(t, path, Options{SyncInterval: time.Hour})
+		dead, in, sent := openIn(t, s, memsqs.Config{Name: "dead"}), smallMessage(0), 0
+		for _, name := range []string{"a", "b", "c", "d", "e"} {
+			in.Attributes[name] = in.Attributes["kind"]
+		}
+		for before := -1; sent > before; { // a refused send starts a write, which can show more room
+			for before = sent; errorOf(q.Send(t.Context(), in)) == nil; {
+				sent++
+			}
+		}
+		require.Greater(t, sent, 5000)
+		for i, m := range q.Peek(sent) {
+			if i%5%2 == 0 {
+				require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), m.ReceiptHandle, dead, nil))
+			}
+		}
+		require.NoError(t, s.Close())
+	})
+}
+
+// Dead letters go on without their reasons when those have used up their room.
+func TestConsumerOnFullVolume(t *testing.T) {
+	onVolume(t, 2, func(path string) {
+		synctest.Test(t, func(t *testing.T) {
+			s, q := openOrders(t, path, Options{BodyCache: 1, SyncInterval: time.Second})
+			dead := openIn(t, s, memsqs.Config{Name: "dead"})
+			sent := fillUp(t, q, 500)
+			c := pubsub.Consumer{
+				Queue: q, DeadLetterQueue: dead, MaxReceiveCount: 2, Backoff: pubsub.Constant(time.Second), Logger: slog.New(slog.DiscardHandler),
+				Handler: func(context.Context, memsqs.Message) error { return errors.New(strings.Repeat("e", 1000)) },
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			require.NoError(t, c.Drain(ctx))
+			require.NoError(t, errorOf(dead.Redrive(ctx, nil, 0)))
+			require.Equal(t, sent, drain(t, q))
+		})
 	})
 }
