@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/memsqs/memsqs/internal/option"
 )
@@ -57,7 +58,11 @@ type bodyRef struct {
 func (q *core) bodyRef(m *message) bodyRef {
 	b := bodyRef{text: m.body, stored: m.storedBody(), omitted: m.omitted(), message: m.stored}
 	if b.omitted > 0 {
-		b.content = q.contentLater(m.stored, m.id())
+		stored, id := m.stored, m.id()
+		b.content = sync.OnceValues(func() (content, error) {
+			c, err := q.loadContent(stored.number, id)
+			return c, q.checkLoad(stored, err)
+		})
 	}
 	return b
 }

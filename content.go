@@ -1,7 +1,5 @@
 package memsqs
 
-import "sync"
-
 // A ContentStore is a store that can take the content of a message out of memory: its attributes,
 // its trace header, and its body unless that is a [StoredBody]. See [Snapshot].Contents.
 //
@@ -56,17 +54,15 @@ func (q *core) offerContent(m *message) {
 // omit forgets the content of m, unless its size is 0. Small messages of one size share their extra,
 // which saves a quarter of their memory. q.mu must be held.
 func (q *core) omit(m *message, size int) {
-	switch x := m.extra; {
-	case size == 0:
+	if size == 0 {
 		return
-	case size > 4096, x != nil && (x.storedBody != nil || x.failure != nil || x.sourceName != "" || x.earlierReceives > 0):
+	}
+	if x := m.extra; size > 4096 || x != nil && !x.onlyContent() {
 		x = m.needExtra()
 		x.attributes, x.traceHeader, x.omitted = nil, "", int32(size)
-	case q.sharedExtras[size] == nil:
-		q.sharedExtras[size] = &extra{omitted: int32(size)}
-		fallthrough
-	default:
-		m.extra = q.sharedExtras[size]
+	} else if m.extra = q.sharedExtras[size]; m.extra == nil {
+		m.extra = &extra{omitted: int32(size)}
+		q.sharedExtras[size] = m.extra
 	}
 	m.body = ""
 }
@@ -91,12 +87,4 @@ func (q *core) contentNow(m *message) (content, error) {
 		q.loadFailed(m.stored, err)
 	}
 	return c, err
-}
-
-// contentLater returns a function that loads an omitted content when the queue is not locked.
-func (q *core) contentLater(stored moment, id string) func() (content, error) {
-	return sync.OnceValues(func() (content, error) {
-		c, err := q.loadContent(stored.number, id)
-		return c, q.checkLoad(stored, err)
-	})
 }

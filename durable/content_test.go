@@ -3,10 +3,14 @@ package durable
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strconv"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
@@ -113,4 +117,73 @@ func TestSizeOfEncodedAttributes(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, in.Size(), encodedAttributes(text).size(), "%s", text)
 	}
+}
+
+// Loads race with writes, moves, deletes and purges. Each gets a whole message or none, and none
+// removes a message.
+func TestLoadsRaceWithChanges(t *testing.T) {
+	s := openStore(t, newPath(t), Options{noSync: true, SyncInterval: time.Millisecond, BodyCache: 1})
+	dead := openIn(t, s, memsqs.Config{Name: "dead"})
+	q := openIn(t, s, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 2, VisibilityTimeout: new(time.Duration)})
+	input := func(i int) memsqs.SendInput {
+		in := smallMessage(i)
+		in.Body, in.TraceHeader = in.Body+long("")[:i%2*maxInline], long("")[:i%3*maxInline/2]
+		return in
+	}
+	whole := func(m memsqs.Message) {
+		i, _ := strconv.Atoi(m.Attributes["tenant"].StringValue)
+		assert.Equal(t, input(i), memsqs.SendInput{Body: m.Body, Attributes: m.Attributes, TraceHeader: m.TraceHeader})
+	}
+	var wg sync.WaitGroup
+	for seed := range uint64(4) {
+		wg.Go(func() {
+			ctx, random := t.Context(), rand.New(rand.NewPCG(seed, 0))
+			for i := range trials(50, 1000) {
+				assert.NoError(t, errorOf(q.Send(ctx, input(i))))
+				for _, m := range receive(t, q) {
+					if whole(m); random.IntN(10) == 0 {
+						assert.NoError(t, q.Delete(ctx, m.ReceiptHandle))
+					}
+				}
+				for _, m := range dead.Peek(5) {
+					whole(m.Message)
+				}
+				if random.IntN(20) == 0 {
+					assert.NoError(t, dead.Purge(ctx))
+				}
+				assert.NoError(t, errorOf(dead.Redrive(ctx, nil, 0)))
+			}
+		})
+	}
+	wg.Wait()
+	requireNoOrphans(t, s)
+	require.Zero(t, dead.Stats().Deleted)
+	for _, info := range s.Queues() {
+		require.Zero(t, info.Damaged)
+	}
+}
+
+func TestReadErrorInLastStepOfRedrive(t *testing.T) {
+	path, clock := newPath(t), memsqs.NewManualClock(time.Now())
+	s, q := openOrders(t, path, Options{noSync: true, BodyCache: 1})
+	dead := openIn(t, s, memsqs.Config{Name: "dead", Clock: clock})
+	send(t, dead, "a", "b")
+	r, err := dead.StartRedrive(t.Context(), q, 1)
+	require.NoError(t, err)
+	require.NoError(t, s.db.reader.exec("CREATE TEMP TABLE messages (other)")) // hides the real table
+	clock.Advance(time.Second)
+	require.ErrorIs(t, r.Err(), ErrFailed)
+	require.ErrorIs(t, s.Close(), ErrFailed)
+	require.Equal(t, []QueueInfo{{Name: "dead", Messages: 1}, {Name: "orders", Messages: 1}}, openStore(t, path, Options{}).Queues())
+}
+
+// A copied dead letter from a queue without a name only has a pointer to its source.
+func TestOmittedContentKeepsItsSource(t *testing.T) {
+	s, dead := openOrders(t, newPath(t), Options{noSync: true, BodyCache: 1})
+	q := openIn(t, s, memsqs.Config{})
+	send(t, q, "a")
+	origin := &memsqs.Origin{Queue: q, Message: &receive(t, q)[0]}
+	require.NoError(t, errorOf(dead.Send(t.Context(), memsqs.SendInput{Body: "changed", DeadLetterOf: origin})))
+	require.NoError(t, errorOf(dead.Redrive(t.Context(), nil, 0)))
+	require.Equal(t, []string{"changed"}, bodies(receive(t, q)))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -186,4 +187,20 @@ func TestIdleQueueDeletesExpiredMessages(t *testing.T) {
 		require.NoError(t, s.Close())
 		require.Zero(t, openIn(t, openStore(t, path, opts), cfg).Stats().Messages, how)
 	}
+}
+
+// A store can outlive the bubbles of its queues, and the timers in them.
+func TestSweepInBubbles(t *testing.T) {
+	s := openStore(t, newPath(t), Options{noSync: true})
+	for range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			q := openIn(t, s, memsqs.Config{Name: "jobs.fifo"})
+			defer q.Close()
+			send(t, q, "a")
+			time.Sleep(365 * 24 * time.Hour)
+			require.Zero(t, s.Queues()[0].Messages)
+			send(t, q, "b")
+		})
+	}
+	require.NoError(t, s.Close())
 }

@@ -101,13 +101,12 @@ func (f *files) checkPair() error {
 		return nil // there is none, or SQLite reports the error
 	}
 	defer wal.Close()
-	foreign, err := f.isForeign(wal)
-	if foreign && (err == nil || err == io.EOF) {
+	if foreign, err := f.isForeign(wal); err != nil && err != io.EOF {
+		return err
+	} else if foreign {
 		return fmt.Errorf("the file is a backup, but %s belongs to the file that it replaced; move the -wal file away", wal.Name())
-	} else if err == io.EOF {
-		return nil
 	}
-	return err
+	return nil
 }
 
 // isForeign compares the schema cookie of the file with those in the valid frames of a WAL; see

@@ -176,21 +176,9 @@ func (s *Store) await(ctx context.Context, sync bool) error {
 	if first && ctx.Done() == nil {
 		s.write(b, earlier)
 	} else if first {
-		go func() {
-			growStack(0)
-			s.write(b, earlier)
-		}()
+		go s.write(b, earlier)
 	}
 	return s.wait(ctx, b)
-}
-
-// growStack gives a new goroutine the stack that SQLite needs. Growing it step by step inside SQLite
-// takes a tenth of the processor time of BenchmarkCycle with one writer.
-//
-//go:noinline
-func growStack(i int) byte {
-	var frame [10 << 10]byte
-	return frame[i]
 }
 
 // hungAfter is how long a write must take before a call gives it up. So on a healthy disk, a
