@@ -20,13 +20,15 @@ import (
 // ConsumerOptions configure [CheckConsumer]. The zero ConsumerOptions are the defaults.
 type ConsumerOptions struct {
 	// RequireHandle fails the test unless the consumer calls [Env.Handle]. Set it if you can:
-	// without Handle, the check cannot tell a handled message from a lost one.
+	// without Handle, the check cannot tell a handled message from a lost one. It also makes the
+	// check stricter: the consumer gets malformed bodies and many errors, and Heartbeats must go on
+	// until the delete.
 	RequireHandle bool
 
 	// These are promises that a correct consumer need not make. Each needs [Env.Handle].
 	Once       bool // Handle succeeds only once for a message, even if SQS delivers it again
 	Order      bool // the messages of a FIFO group are handled in order, even after a failure
-	Heartbeats bool // a message stays hidden while its handler runs, and while it waits in a batch
+	Heartbeats bool // a message stays hidden while its handler runs, even after a wait in a batch
 	Concurrent bool // a slow message does not hold back other FIFO groups
 
 	// Bulk says that a batch succeeds or fails as a whole, as with one INSERT. Good messages can
@@ -104,7 +106,7 @@ type Env struct {
 // skipped, a deleted message counts as handled, and the check prints a warning.
 func CheckConsumer(t *testing.T, opts ConsumerOptions, run func(ctx context.Context, env *Env) error) {
 	t.Helper()
-	c := &consumerCheck{ConsumerOptions: opts, run: run, explained: make(map[*kind]string)}
+	c := &consumerCheck{ConsumerOptions: opts, run: run, t: t, explained: make(map[*kind]string)}
 	if err := c.validate(); err != nil {
 		t.Fatal("memsqstest.CheckConsumer: ", err)
 	}
@@ -190,14 +192,13 @@ func (c *consumerCheck) realTime() bool { return c.Loopback || c.locks }
 // try runs a scenario.
 func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
 	t.Helper()
-	c.t = cmp.Or(c.t, t)
 	r := &trial{ConsumerOptions: c.ConsumerOptions, scenario: s, run: c.run, pace: c.pace(), known: c.known, traits: c.traits, test: c.t, crash: c.crash}
-	r.onCrash(fmt.Sprintf("memsqstest: %s starts the scenario %q", c.t.Name(), s.name))
+	fmt.Fprintf(c.crash, "memsqstest: %s starts the scenario %q\n", c.t.Name(), s.name)
 	if c.realTime() {
 		c.playInRealTime(t, r)
 	} else if r.playInBubble(t, 20*time.Second); r.locks.Load() {
 		c.locks = true
-		c.warn(t, "the consumer waits for a mutex, which stops the clock of a bubble, so the check goes on in real time")
+		c.warn(t, "the consumer waits for a mutex, which stops the clock of a bubble, so the check goes on in real time; if it then gets stuck, set Loopback")
 		if reason := c.whySkip(s); reason != "" && !s.first {
 			t.Skip(reason)
 		}
@@ -212,7 +213,8 @@ func (c *consumerCheck) try(t *testing.T, s scenario) outcome {
 func (c *consumerCheck) playInRealTime(t *testing.T, r *trial) {
 	if c.endpoint == nil {
 		if c.endpoint = serve(c.t); c.Loopback {
-			redirectSDKs(c.t, c.endpoint)
+			c.endpoint.setEnv(c.t)
+			c.endpoint.redirect(c.t)
 		}
 	}
 	c.endpoint.reset(cmp.Or(c.handlerTime, maxHandlerTime))
@@ -299,12 +301,16 @@ func (c *consumerCheck) whySkip(s scenario) string {
 		return "ConsumerOptions.Skip names it"
 	case slices.ContainsFunc(s.variantOf, func(name string) bool { return slices.Contains(c.Skip, name) }):
 		return fmt.Sprintf("it is a variant of %q, and ConsumerOptions.Skip names one of them", s.variantOf)
+	case s.strict && !c.RequireHandle:
+		return "it runs only with RequireHandle"
 	case s.heartbeats && !c.Heartbeats:
 		return "it is for the promise Heartbeats"
 	case s.needsHandle && !c.handles:
 		return "it needs a consumer that calls env.Handle; if yours should, it may have dropped a body that it cannot read"
 	case s.fifo && !c.Order && !c.Concurrent && !c.allFIFO():
 		return `it is for consumers of FIFO queues: set Order, Concurrent, or a QueueName that ends with ".fifo"`
+	case s.needsBubble && c.realTime():
+		return "it takes too long without a bubble"
 	case s.slow && c.realTime() && !c.Heartbeats:
 		return "without a bubble, it takes longer than the visibility timeout in real time, so it runs only for Heartbeats"
 	}

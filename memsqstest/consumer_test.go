@@ -3,9 +3,11 @@ package memsqstest_test
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -151,6 +153,18 @@ func TestCheckConsumerFindsBugs(t *testing.T) {
 		{"malformed body", "gives up the batch", "healthy dead letter", options{}, mutant("malformed body ends the batch").run},
 		{"failed entries", "confuses entries", "lost message", options{}, mutant("repeats the wrong entries").run},
 		{"backlog", "hoards messages", "healthy dead letter", options{}, buffered(10_000)},
+		{"many errors", "never resets its pause", "stuck queue", options{}, func(c ctx, e env) error {
+			backoff := time.Second
+			return loop{onError: func() bool {
+				backoff *= 2
+				return pause(c, backoff)
+			}}.run(c, e)
+		}},
+		{"failed send", "deletes before it sends again", "lost message", options{}, each(func(c ctx, e env, m msg) {
+			if !handle(c, e, m) && !strings.HasPrefix(m.Body, "again") && remove(e, m) {
+				e.Queue.Send(c, memsqs.SendInput{Body: "again " + m.Body})
+			}
+		})},
 		{"idle", "leaks slots", "stuck queue", options{}, mutant("keeps the slot when idle").run},
 		{"failed send", "ignores a failed result", "lost message(?s).*output queue", options{}, each(func(c ctx, e env, m msg) {
 			e.OutputQueue.Send(c, memsqs.SendInput{Body: m.Body})
@@ -290,6 +304,21 @@ func TestCheckConsumerPasses(t *testing.T) {
 			}
 		}}.run)
 	})
+	t.Run("ends its goroutine in place of the process", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, only(options{}, "outage"), loop{onError: func() bool {
+			runtime.Goexit()
+			return false
+		}}.run)
+	})
+	t.Run("asserts valid JSON", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{Seeds: -1}, loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			require.True(t, json.Valid([]byte(m.Body)))
+			handle(ctx, env, m)
+		}}.run)
+	})
+	t.Run("heartbeats end with the handler", func(t *testing.T) {
+		memsqstest.CheckConsumer(t, options{Heartbeats: true, Seeds: -1}, mutant("extends no finished message").run)
+	})
 	t.Run("crashes after each error", func(t *testing.T) {
 		memsqstest.CheckConsumer(t, options{}, loop{onError: func() bool { panic("cannot receive") }}.run)
 	})
@@ -378,7 +407,7 @@ func TestNoEmptyPass(t *testing.T) {
 }
 
 func TestSkipLeavesOutVariants(t *testing.T) {
-	memsqstest.CheckConsumer(t, options{Skip: []string{"one bad message"}, Seeds: -1}, loop{batch: bulk}.run)
+	memsqstest.CheckConsumer(t, options{RequireHandle: true, Skip: []string{"one bad message"}, Seeds: -1}, loop{batch: bulk}.run)
 }
 
 func TestFaultIsExplainedOnce(t *testing.T) {

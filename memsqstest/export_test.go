@@ -2,6 +2,7 @@ package memsqstest
 
 import (
 	"context"
+	"io"
 	"slices"
 	"testing"
 	"time"
@@ -9,7 +10,7 @@ import (
 
 // Findings runs the first scenario and the named one, and returns the reports of the latter.
 func Findings(t *testing.T, name string, opts ConsumerOptions, run func(context.Context, *Env) error) (reports []string) {
-	c := &consumerCheck{ConsumerOptions: opts, run: run}
+	c := &consumerCheck{ConsumerOptions: opts, run: run, t: t, crash: io.Discard}
 	o := c.try(t, scenarios[0])
 	c.learn(o)
 	if i := slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name }); i != 0 {
@@ -23,7 +24,7 @@ func Findings(t *testing.T, name string, opts ConsumerOptions, run func(context.
 
 // FirstFinding runs the scenarios until one has a finding, and names both. It returns "" if all pass.
 func FirstFinding(t *testing.T, opts ConsumerOptions, run func(context.Context, *Env) error) string {
-	c := &consumerCheck{ConsumerOptions: opts, run: run}
+	c := &consumerCheck{ConsumerOptions: opts, run: run, t: t, crash: io.Discard}
 	all := slices.Clone(scenarios)
 	for seed := range opts.Seeds {
 		all = append(all, seedScenario(seed, false))
@@ -47,7 +48,7 @@ func FirstFinding(t *testing.T, opts ConsumerOptions, run func(context.Context, 
 
 // Freezes reports whether a consumer stops the clock of the first scenario.
 func Freezes(t *testing.T, run func(context.Context, *Env) error) bool {
-	r := &trial{scenario: scenarios[0], run: run, pace: new(consumerCheck).pace()}
+	r := &trial{scenario: scenarios[0], run: run, pace: new(consumerCheck).pace(), test: t, crash: io.Discard}
 	r.playInBubble(t, 100*time.Millisecond)
 	return r.isOver() && r.findings[0].kind == frozenClock
 }

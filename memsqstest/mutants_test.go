@@ -49,7 +49,7 @@ func TestMutants(t *testing.T) {
 			continue
 		}
 		t.Run(string(m), func(t *testing.T) {
-			finding := memsqstest.FirstFinding(t, options{Heartbeats: true, Seeds: 20}, m.run)
+			finding := memsqstest.FirstFinding(t, options{RequireHandle: true, Heartbeats: true, Seeds: 20}, m.run)
 			t.Log(finding)
 			require.Equal(t, slices.Contains(harmful, m), finding != "")
 		})

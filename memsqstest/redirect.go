@@ -2,15 +2,12 @@ package memsqstest
 
 import (
 	"cmp"
-	"crypto/tls"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -25,65 +22,9 @@ var (
 	ourHost      = regexp.MustCompile(`(?i)(^|\.)(sqs|sns|queue)(-fips)?\.`)
 )
 
-// The transports of http.DefaultClient and http.DefaultTransport with the hooks for Serve. The hooks
-// are set when the process starts, because a later change would race with each goroutine that makes
-// a request. They pass all requests on until a test calls Serve.
-var redirected, guarded *http.Transport
-
-func init() {
-	if redirected = redirect(nil); http.DefaultClient.Transport == nil {
-		http.DefaultClient.Transport = redirected
-	}
-	if guarded, _ = http.DefaultTransport.(*http.Transport); guarded != nil {
-		refuseAWS(guarded)
-	}
-}
-
-// routes decides which endpoint gets a request.
-var routes = struct {
-	sync.Mutex
-	active []*Endpoint          // of running tests, the latest last
-	byKey  map[string]*Endpoint // where an access key was last used
-}{byKey: make(map[string]*Endpoint)}
-
-// endpointFor returns the endpoint that must get a request in place of the network, or nil. If the
-// request would go to a mock instead, the endpoint takes only what is clearly its own.
-func endpointFor(r *http.Request, mocked bool) *Endpoint {
-	isAWS, key := awsHost.MatchString(r.URL.Hostname()), accessKeyOf(r)
-	if !isForUs(r) && (mocked || !isAWS) {
-		return nil
-	}
-	routes.Lock()
-	defer routes.Unlock()
-	if e := activeAt("http://" + r.URL.Host); e != nil {
-		return e
-	}
-	// A consumer that outlives its test must reach neither AWS nor, if we can tell, the next test.
-	e := routes.byKey[key]
-	switch n := len(routes.active); {
-	case e != nil && key == e.accessKey():
-	case n > 0:
-		e = routes.active[n-1]
-		routes.byKey[key] = e
-	case mocked || !isAWS || key == "" && !isForUs(r):
-		return nil
-	}
-	return e
-}
-
-// activeAt returns the endpoint of a running test with the given URL, or nil. routes must be locked.
-func activeAt(url string) *Endpoint {
-	for _, e := range slices.Backward(routes.active) {
-		if e.URL == url {
-			return e
-		}
-	}
-	return nil
-}
-
-// redirectSDKs points the AWS SDKs at an endpoint until the test ends.
-func redirectSDKs(t testing.TB, e *Endpoint) {
-	earlier := os.Getenv("AWS_ENDPOINT_URL")
+// setEnv points the environment of the AWS SDKs at the endpoint until the test ends.
+func (e *Endpoint) setEnv(t testing.TB) {
+	e.earlier.Store(fakeAt(os.Getenv("AWS_ENDPOINT_URL")))
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		if sdkVariable.MatchString(name) && (!strings.HasPrefix(name, "AWS_ENDPOINT_URL_") || fakeAt(value) == nil) {
@@ -97,7 +38,7 @@ func redirectSDKs(t testing.TB, e *Endpoint) {
 		"AWS_ENDPOINT_URL_SNS":        e.URL,
 		"AWS_REGION":                  region,
 		"AWS_DEFAULT_REGION":          region,
-		"AWS_ACCESS_KEY_ID":           e.accessKey(),
+		"AWS_ACCESS_KEY_ID":           "memsqs",
 		"AWS_SECRET_ACCESS_KEY":       "memsqs",
 		"AWS_CONFIG_FILE":             os.DevNull,
 		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull,
@@ -105,32 +46,37 @@ func redirectSDKs(t testing.TB, e *Endpoint) {
 	} {
 		t.Setenv(name, value)
 	}
-
-	routes.Lock()
-	defer routes.Unlock()
-	e.earlier.Store(fakeAt(earlier))
-	if other := activeAt(earlier); other != nil {
-		e.earlier.Store(other.earlier.Load())
-	}
-	routes.active = append(routes.active, e)
-	routes.byKey[e.accessKey()] = e
-	t.Cleanup(func() {
-		routes.Lock()
-		defer routes.Unlock()
-		routes.active = slices.DeleteFunc(routes.active, func(other *Endpoint) bool { return other == e })
-	})
-
-	// The test may have replaced a hook with a transport of its own.
-	if own := *http.DefaultClient; own.Transport != redirected {
-		own.Transport = redirect(own.Transport)
-		replace(t, &http.DefaultClient, &own)
-	}
-	if own, ok := http.DefaultTransport.(*http.Transport); ok && own != guarded {
-		replace[http.RoundTripper](t, &http.DefaultTransport, refuseAWS(own.Clone()))
-	}
 }
 
-func (e *Endpoint) accessKey() string { return "memsqs" + e.URL[strings.LastIndex(e.URL, ":")+1:] }
+// redirect replaces the defaults of package http until the test ends.
+func (e *Endpoint) redirect(t testing.TB) {
+	// A session of the SDK v1 keeps the pointer to the default client. So a consumer that outlives
+	// the test stays with this endpoint.
+	client := *http.DefaultClient
+	d := &redirector{e, client.Transport}
+	client.Transport = d
+	replace(t, &http.DefaultClient, &client)
+	if other := d.endpointAt(e.earlier.Load()); other != nil {
+		e.earlier.Store(other.earlier.Load()) // the other endpoint can close first
+	}
+
+	// The default transport keeps its type, which programs assert in order to clone it.
+	if original, ok := http.DefaultTransport.(*http.Transport); ok {
+		guarded := original.Clone()
+		guarded.Proxy = func(r *http.Request) (*url.URL, error) {
+			switch {
+			case d.endpointAt(r.URL) != nil:
+			case isForUs(r) || awsHost.MatchString(r.URL.Hostname()):
+				return nil, fmt.Errorf("memsqstest: the test refuses a call to %s; give this client the endpoint %s", r.URL.Host, e.URL)
+			case original.Proxy != nil:
+				return original.Proxy(r)
+			}
+			return nil, nil
+		}
+		replace[http.RoundTripper](t, &http.DefaultTransport, guarded)
+	}
+	t.Cleanup(e.close) // the consumer makes its last calls before the defaults return
+}
 
 // replace replaces a value until the test ends, or until the test replaces it again.
 func replace[T comparable](t testing.TB, place *T, with T) {
@@ -151,61 +97,42 @@ func fakeAt(endpoint string) *url.URL {
 	return nil
 }
 
-// accessKeyOf returns the access key of a request, or "" if it is not signed.
-func accessKeyOf(r *http.Request) string {
-	_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
-	key, _, _ := strings.Cut(credential, "/")
-	return key
+func isSigned(r *http.Request) bool {
+	return strings.Contains(r.Header.Get("Authorization"), "/aws4_request")
 }
 
 // isForUs reports whether a request is for SQS or SNS.
 func isForUs(r *http.Request) bool {
-	if accessKeyOf(r) != "" {
+	if isSigned(r) {
 		return ourSignature.MatchString(r.Header.Get("Authorization"))
 	}
 	return awsHost.MatchString(r.URL.Hostname()) && ourHost.MatchString(r.URL.Hostname())
 }
 
-// refuseAWS makes t and its clones refuse the requests that belong to an endpoint, and returns t.
-func refuseAWS(t *http.Transport) *http.Transport {
-	proxy := t.Proxy
-	t.Proxy = func(r *http.Request) (*url.URL, error) {
-		if e := endpointFor(r, false); e != nil && e.URL != "http://"+r.URL.Host {
-			return nil, fmt.Errorf("memsqstest: the test refuses a call to %s; give this client the endpoint %s", r.URL.Host, e.URL)
-		}
-		if proxy == nil {
-			return nil, nil
-		}
-		return proxy(r)
-	}
-	return t
-}
-
-// redirect returns a transport that gives the endpoints their requests, and next all others. Nil
-// means http.DefaultTransport at the time of the request. With a CA bundle, the SDK v1 accepts no
-// other type than this.
-func redirect(next http.RoundTripper) *http.Transport {
-	t := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: new(tls.Config)}
-	for _, scheme := range []string{"http", "https", "file", ""} {
-		// In a struct with one field, the redirector also gets CloseIdleConnections.
-		t.RegisterProtocol(scheme, struct{ http.RoundTripper }{&redirector{t, next}})
-	}
-	return t
-}
-
+// A redirector separates the requests for AWS from the others.
 type redirector struct {
-	outer *http.Transport
-	next  http.RoundTripper
+	endpoint *Endpoint
+	next     http.RoundTripper // nil means http.DefaultTransport at the time of the request
+}
+
+// endpointAt returns the endpoint with the host of u, or nil. A test can have several.
+func (d *redirector) endpointAt(u *url.URL) *Endpoint {
+	for ; d != nil && u != nil; d, _ = d.next.(*redirector) {
+		if d.endpoint.URL == "http://"+u.Host {
+			return d.endpoint
+		}
+	}
+	return nil
 }
 
 func (d *redirector) RoundTrip(r *http.Request) (*http.Response, error) {
-	next := cmp.Or(d.next, http.DefaultTransport)
-	_, isReal := next.(*http.Transport)
-	if e := endpointFor(r, !isReal); e != nil {
-		return e.Server.RoundTrip(r)
+	if isForUs(r) {
+		return cmp.Or(d.endpointAt(r.URL), d.endpoint).Server.RoundTrip(r)
 	}
-	if c := d.outer.TLSClientConfig; isReal && c != nil && (c.RootCAs != nil || c.Certificates != nil || c.InsecureSkipVerify) {
-		return nil, http.ErrSkipAltProtocol // the program has configured outer, as the SDK v1 does
+	// A call of another service of AWS may go to a mock, but not to the network.
+	next := cmp.Or(d.next, http.DefaultTransport)
+	if _, isReal := next.(*http.Transport); isReal && awsHost.MatchString(r.URL.Hostname()) {
+		next = d.endpoint.Server
 	}
 	return next.RoundTrip(r)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -41,9 +42,9 @@ func otherServer(t *testing.T) string {
 }
 
 // signed makes a request as an SDK does, and returns the answer or the error.
-func signed(client *http.Client, key, service, url string) string {
+func signed(client *http.Client, service, url string) string {
 	r, _ := http.NewRequest(http.MethodGet, url+"?Action=ListQueues", nil)
-	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+key+"/20260101/us-east-1/"+service+"/aws4_request")
+	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=key/20260101/us-east-1/"+service+"/aws4_request")
 	resp, err := client.Do(r)
 	if err != nil {
 		return err.Error()
@@ -76,9 +77,9 @@ func TestServeKeepsMocks(t *testing.T) {
 			}
 			require.Equal(t, "mock", get(t.Context(), http.DefaultClient, other))
 			// Without a scheme, no real transport could send this request.
-			require.Equal(t, "mock", signed(http.DefaultClient, "key", "s3", "//s3.amazonaws.com"))
-			require.Contains(t, signed(http.DefaultClient, "key", "sqs", other), "/orders")
-			require.Contains(t, signed(http.DefaultClient, "key", "sqs", e.URL), "/orders")
+			require.Equal(t, "mock", signed(http.DefaultClient, "s3", "//s3.amazonaws.com"))
+			require.Contains(t, signed(http.DefaultClient, "sqs", other), "/orders")
+			require.Contains(t, signed(http.DefaultClient, "sqs", e.URL), "/orders")
 			http.DefaultClient.CloseIdleConnections()
 			require.True(t, m.closed)
 		})
@@ -93,9 +94,9 @@ func TestServeKeepsEndpoints(t *testing.T) {
 	first, second := serveQueue(t, "first"), serveQueue(t, "second")
 	require.Equal(t, other, os.ExpandEnv("$AWS_ENDPOINT_URL_S3$AWS_ENDPOINT_URL_KMS"))
 	for _, client := range []*http.Client{http.DefaultClient, {}} {
-		require.Equal(t, "other", signed(client, "key", "dynamodb", second.URL))
-		require.Contains(t, signed(client, "key", "sqs", first.URL), "/first")
-		require.Contains(t, signed(client, "key", "sqs", second.URL), "/second")
+		require.Equal(t, "other", signed(client, "dynamodb", second.URL))
+		require.Contains(t, signed(client, "sqs", first.URL), "/first")
+		require.Contains(t, signed(client, "sqs", second.URL), "/second")
 	}
 }
 
@@ -105,27 +106,34 @@ func TestServeGuardsReplacedTransport(t *testing.T) {
 		return nil, errors.New("dialled")
 	}})
 	serveQueue(t, "orders")
-	require.Contains(t, signed(new(http.Client), "key", "sqs", other), "the test refuses a call")
-	require.Contains(t, signed(new(http.Client), "key", "s3", other), "dialled")
+	require.Contains(t, signed(new(http.Client), "sqs", other), "the test refuses a call")
+	require.Contains(t, signed(new(http.Client), "s3", other), "dialled")
 }
 
 func TestConsumerStaysWithItsEndpoint(t *testing.T) {
-	const aws = "//sqs.us-east-1.amazonaws.com" // without a scheme, no real transport could reach it
-	other, key := otherServer(t), ""
+	other := otherServer(t)
+	var kept *http.Client // as by a session of the SDK v1
 	t.Run("first", func(t *testing.T) {
 		serveQueue(t, "first")
-		key = os.Getenv("AWS_ACCESS_KEY_ID")
-		require.Contains(t, signed(http.DefaultClient, "own", "sqs", aws), "/first")
+		kept = http.DefaultClient
+		require.Equal(t, "memsqs", os.Getenv("AWS_ACCESS_KEY_ID"))
 	})
-	require.Contains(t, signed(http.DefaultClient, "own", "sqs", aws), "/first")
-	require.Equal(t, "other", signed(http.DefaultClient, "own", "sqs", other))
-	require.Contains(t, signed(http.DefaultClient, "unknown", "sqs", aws), "unsupported protocol scheme")
+	require.Equal(t, "other", signed(http.DefaultClient, "sqs", other))
 	serveQueue(t, "second")
-	require.Contains(t, signed(http.DefaultClient, key, "sqs", aws), "/first")
-	require.Contains(t, signed(http.DefaultClient, "own", "sqs", aws), "/second")
+	require.Contains(t, signed(kept, "sqs", other), "/first")
+	require.Contains(t, signed(http.DefaultClient, "sqs", other), "/second")
 }
 
-func TestServeDoesNotRace(t *testing.T) {
+func TestNothingChangesWithoutServe(t *testing.T) {
+	for range 2 {
+		require.Zero(t, *http.DefaultClient)
+		proxy := http.DefaultTransport.(*http.Transport).Proxy
+		require.Equal(t, reflect.ValueOf(http.ProxyFromEnvironment).Pointer(), reflect.ValueOf(proxy).Pointer())
+		t.Run("", func(t *testing.T) { serveQueue(t, "orders") })
+	}
+}
+
+func TestEnvOnlyDoesNotRace(t *testing.T) {
 	other, client, transport := otherServer(t), http.DefaultClient, http.DefaultTransport
 	var requests sync.WaitGroup
 	t.Cleanup(requests.Wait)
@@ -136,7 +144,8 @@ func TestServeDoesNotRace(t *testing.T) {
 	})
 	for range 10 {
 		t.Run("", func(t *testing.T) {
-			serveQueue(t, "orders")
+			e := memsqstest.Serve(t, memsqstest.ServeOptions{EnvOnly: true})
+			require.Equal(t, e.URL, os.Getenv("AWS_ENDPOINT_URL"))
 			require.Same(t, client, http.DefaultClient)
 			require.Same(t, transport, http.DefaultTransport)
 		})

@@ -15,9 +15,11 @@ type scenario struct {
 	name, about string
 	first       bool // its outcome decides about the others
 	needsHandle bool
+	needsBubble bool
 	fifo        bool
 	slow        bool // a handler outlasts the visibility timeout
 	heartbeats  bool // it checks only that promise
+	strict      bool // it needs RequireHandle; other tests may assert that bodies are valid and errors are few
 	maxReceives int  // zero means 5, which AWS recommends
 	cures       cures
 	play        func(*trial)
@@ -74,6 +76,7 @@ var scenarios = []scenario{{
 	name:        "malformed body",
 	about:       "among good messages, one is no JSON, and one has no fields",
 	variantOf:   []string{"one bad message", "poison message"},
+	strict:      true,
 	maxReceives: 3,
 	cures: cures{
 		healthyDeadLetter: "go on with the batch after a body that cannot be read; if a batch must fail as a whole, set Bulk",
@@ -266,17 +269,35 @@ var scenarios = []scenario{{
 	},
 }, {
 	name:      "failed send",
-	about:     "the first sends to the output queue and the dead-letter queue fail, and so does env.Park",
+	about:     "the first sends to each queue fail, and so does env.Park",
 	variantOf: []string{"poison message"},
 	excused:   yes[*trial],
 	cures:     cures{lostMessage: "delete a message only after its result or its copy is stored; a batch can fail in single entries"},
 	play: func(r *trial) {
 		r.dead.Fail(3, "SendMessage", Code("AccessDenied")) // the SDKs do not retry it
+		r.queue.Fail(3, "SendMessage", Code("AccessDenied"))
 		r.output.Fail(3, "SendMessage", Code("AccessDenied"))
 		r.put(1, task{})
 		r.start()
 		r.drain()
 		r.put(1, task{failures: always})
+	},
+}, {
+	name:        "many errors",
+	about:       "again and again, one receive and one delete fail",
+	variantOf:   []string{"throttled call"},
+	strict:      true,
+	needsBubble: true,
+	maxReceives: 100,
+	cures:       cures{stuckQueue: "free a worker's slot after a failed call, too, and reset the pause after a success"},
+	play: func(r *trial) {
+		r.start()
+		for range 40 {
+			r.queue.Fail(1, "ReceiveMessage", Code("InternalError"))
+			r.queue.Fail(1, "DeleteMessage", Code("InternalError"))
+			r.put(1, task{})
+			r.drain()
+		}
 	},
 }, {
 	name:  "lost answer",

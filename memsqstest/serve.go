@@ -25,6 +25,11 @@ type ServeOptions struct {
 	// HandlerTime is the most real time that the program needs for a message. When no message has
 	// changed for so long, a visibility timeout can end. Zero means 400 milliseconds.
 	HandlerTime time.Duration
+
+	// EnvOnly leaves [http.DefaultClient] and [http.DefaultTransport] alone. Set it if goroutines
+	// use them while Serve starts or the test ends: replacing them would be a data race. The SDK v2
+	// needs only the environment. A client of the SDK v1 must then get [Endpoint.URL].
+	EnvOnly bool
 }
 
 const defaultHandlerTime = 400 * time.Millisecond
@@ -73,7 +78,10 @@ func Serve(t testing.TB, opts ServeOptions) *Endpoint {
 	}
 	e := serve(t)
 	e.reset(cmp.Or(opts.HandlerTime, defaultHandlerTime))
-	redirectSDKs(t, e)
+	e.setEnv(t)
+	if !opts.EnvOnly {
+		e.redirect(t)
+	}
 	t.Cleanup(func() {
 		for _, q := range e.allQueues() {
 			q.printLog()
@@ -132,7 +140,7 @@ func (e *Endpoint) reset(handlerTime time.Duration) {
 
 // answer answers a request. It uses Do, which tells the logs of each call.
 func (e *Endpoint) answer(w http.ResponseWriter, r *http.Request) {
-	if earlier := e.earlier.Load(); earlier != nil && accessKeyOf(r) != "" && !isForUs(r) {
+	if earlier := e.earlier.Load(); earlier != nil && isSigned(r) && !isForUs(r) {
 		httputil.NewSingleHostReverseProxy(earlier).ServeHTTP(w, r)
 		return
 	}

@@ -229,11 +229,11 @@ func (r *trial) checkBatches() {
 		return
 	}
 	for _, t := range r.tasks {
-		if t.successes > 1 || t.successes == 1 && r.queue.log.wasVisible(t.messageID, t.handledAt) {
+		if r.RequireHandle && (t.successes > 1 || t.successes == 1 && r.queue.log.wasVisible(t.messageID, t.handledAt)) {
 			r.foundLocked(noHeartbeat, "message %.8s became visible while it waited for its handler or its delete", t.messageID)
 		}
 	}
 	if len(r.findings) == 0 && r.queue.wasLate() {
-		r.warnings = append(r.warnings, "a message became visible while it waited for its handler; a second instance of the consumer would get it too")
+		r.warnings = append(r.warnings, "a message became visible while it waited for its handler or its delete; a second instance of the consumer would get it too")
 	}
 }

@@ -156,7 +156,7 @@ func (r *trial) runOnce(ctx context.Context, env *Env) error {
 	// A process that fails takes its goroutines with it.
 	process, kill := context.WithCancel(ctx)
 	result := make(chan error)
-	passed := r.test != nil && !r.test.Failed()
+	passed := !r.test.Failed()
 	go guard(func() error { return r.run(process, env) }, func(err error) { result <- err })
 	err := <-result
 	exit := "the consumer has returned nil before its context was done"
@@ -164,7 +164,7 @@ func (r *trial) runOnce(ctx context.Context, env *Env) error {
 		kill()
 		exit = fmt.Sprint("the consumer has ended with: ", err)
 	}
-	if err == errExited || passed && r.test.Failed() && ctx.Err() == nil {
+	if r.test.Skipped() || r.test.Failed() && (err == errExited || passed && ctx.Err() == nil) {
 		r.found(failedTest, "the function that runs the consumer has ended or failed the test")
 		return nil
 	}
@@ -400,15 +400,8 @@ func (r *trial) foundLocked(k *kind, format string, args ...any) {
 	}
 	f := finding{k, strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " ")}
 	r.findings = append(r.findings, f)
-	r.onCrash("    " + k.name + ": " + f.happened)
+	fmt.Fprintf(r.crash, "    %s: %s\n", k.name, f.happened)
 	if k != frozenClock && r.queue != nil { // a queue cannot be used from outside its bubble
 		r.log = r.queue.log.String()
-	}
-}
-
-// onCrash writes a line that appears if the consumer ends the process.
-func (r *trial) onCrash(line string) {
-	if r.crash != nil {
-		fmt.Fprintln(r.crash, line)
 	}
 }

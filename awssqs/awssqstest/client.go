@@ -9,11 +9,13 @@
 package awssqstest
 
 import (
-	"net/http"
+	"context"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/awssqs/internal/inprocess"
@@ -41,15 +43,18 @@ func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client
 func ClientOf(t testing.TB, queues ...memsqs.AnyQueue) *sqs.Client {
 	t.Helper()
 	client := memsqstest.HTTPClient(t, queues...)
-	return NewClient(client.Transport.(*sqshttp.Server), func(o *sqs.Options) { o.HTTPClient = transportOf{client} })
-}
+	server := client.Transport.(*sqshttp.Server)
 
-// transportOf calls the current transport of a client, which memsqstest.CheckConsumer replaces in
-// each scenario. Unlike the client, it does not wrap errors.
-type transportOf struct{ client *http.Client }
-
-func (t transportOf) Do(r *http.Request) (*http.Response, error) {
-	return t.client.Transport.RoundTrip(r)
+	// If a consumer keeps its client, CheckConsumer gives it another transport in each scenario.
+	follow := middleware.DeserializeMiddlewareFunc("FollowScenario", func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (middleware.DeserializeOutput, middleware.Metadata, error) {
+		if client.Transport == server {
+			return next.HandleDeserialize(ctx, in)
+		}
+		//lint:ignore SA1019 The oldest smithy-go that this module allows has no other constructor.
+		response, metadata, err := smithyhttp.NewClientHandler(client).Handle(ctx, in.Request)
+		return middleware.DeserializeOutput{RawResponse: response}, metadata, err
+	})
+	return NewClient(server, sqs.WithAPIOptions(func(s *middleware.Stack) error { return s.Deserialize.Add(follow, middleware.After) }))
 }
 
 // Config returns a configuration for code that makes its own clients from an [aws.Config]. Clients

@@ -23,6 +23,7 @@ import (
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/pubsub"
+	"github.com/memsqs/memsqs/sqshttp"
 )
 
 type handler = func(ctx context.Context, body string) error
@@ -179,6 +180,10 @@ func forward(ctx context.Context, client *sqs.Client, from, to string, handle ha
 
 // quick leaves out the scenarios that take longest in real time.
 var quick = []string{"poison message", "twenty failures", "throttled call", "lost answer", "outage", "message during stop", "quick restart", "idle"}
+
+func TestClientOfHasItsServer(t *testing.T) {
+	require.IsType(t, new(sqshttp.Server), awssqstest.ClientOf(t).Options().HTTPClient)
+}
 
 func TestClientBuiltOnce(t *testing.T) {
 	for name, build := range map[string]func(*memsqstest.Env) *sqs.Client{
