@@ -33,7 +33,7 @@ const (
 // you create a message in one request and send it later. An outbox whose queue is such a Sender
 // does that for you.
 //
-// If the message has a trace context already, Inject does nothing.
+// If the message has a trace context already, or DeadLetterOf, Inject does nothing.
 func Inject(ctx context.Context, in *memsqs.SendInput) {
 	batch := []memsqs.SendInput{*in}
 	inject(ctx, batch, maxSize)
@@ -55,7 +55,7 @@ func inject(ctx context.Context, batch []memsqs.SendInput, maxMessageSize int) {
 	}
 	for i := range batch {
 		in := &batch[i]
-		if creationContext(in).IsValid() {
+		if creationContext(in).IsValid() || in.DeadLetterOf != nil { // on a full disk, a dead letter cannot grow
 			continue
 		}
 		in.Attributes = maps.Clone(in.Attributes) // which belongs to the caller

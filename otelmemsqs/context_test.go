@@ -143,3 +143,10 @@ func TestTraceStateAndBaggage(t *testing.T) {
 		}
 	})
 }
+
+func TestDeadLetterDoesNotGrow(t *testing.T) {
+	ctx, _ := newRecorder().TracerProvider.Tracer("test").Start(t.Context(), "request")
+	in := memsqs.SendInput{Body: "a", DeadLetterOf: new(memsqs.Origin)}
+	Inject(ctx, &in)
+	require.Empty(t, in.Attributes)
+}
