@@ -39,7 +39,7 @@ type room struct {
 	reserve int64
 	free    int64 // for the WAL
 	spare   int64 // for new data: with the free pages of the file, and without the reserve
-	growth  int64 // is also kept out of spare; plain receives usually take an eighth of it
+	growth  int64 // is also kept out of spare; receives may have used a quarter of it
 }
 
 func (r room) walSize() int64  { return r.reserve / 8 }
@@ -47,7 +47,7 @@ func (r room) stepRows() int64 { return max(4, r.free/4/rowInWAL) } // of one tr
 func (r room) short() bool     { return r.free < r.reserve/2 }
 
 // canGrow reports whether stored messages can grow by n bytes.
-func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4+r.growth/8 && !r.short() }
+func (r room) canGrow(n int64) bool { return n <= r.spare+r.reserve/4+r.growth/4 && !r.short() }
 
 func (v *volume) room() room {
 	v.mu.Lock()
