@@ -214,7 +214,7 @@ func (c *consumerCheck) playInRealTime(t *testing.T, r *trial) {
 	if c.endpoint == nil {
 		if c.endpoint = serve(c.t); c.Loopback {
 			c.endpoint.setEnv(c.t)
-			c.endpoint.redirect(c.t)
+			c.endpoint.redirect(c.t, slices.Contains(c.Skip, "stop"))
 		}
 	}
 	c.endpoint.reset(cmp.Or(c.handlerTime, maxHandlerTime))

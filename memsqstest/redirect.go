@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -48,8 +49,16 @@ func (e *Endpoint) setEnv(t testing.TB) {
 	}
 }
 
-// redirect replaces the defaults of package http until the test ends.
-func (e *Endpoint) redirect(t testing.TB) {
+// guarded is our replacement for http.DefaultTransport. It is global, as that is: a consumer that
+// never stops reads the variable for ever, so later endpoints and tests must not write it again.
+var guarded struct {
+	transport *http.Transport
+	by        atomic.Pointer[redirector] // nil between tests, when the transport refuses nothing
+}
+
+// redirect replaces the defaults of package http until the test ends. If the program never stops,
+// the default transport stays replaced.
+func (e *Endpoint) redirect(t testing.TB, neverStops bool) {
 	// A session of the SDK v1 keeps the pointer to the default client. So a consumer that outlives
 	// the test stays with this endpoint.
 	client := *http.DefaultClient
@@ -60,22 +69,33 @@ func (e *Endpoint) redirect(t testing.TB) {
 		e.earlier.Store(other.earlier.Load()) // the other endpoint can close first
 	}
 
-	// The default transport keeps its type, which programs assert in order to clone it.
-	if original, ok := http.DefaultTransport.(*http.Transport); ok {
-		guarded := original.Clone()
-		guarded.Proxy = func(r *http.Request) (*url.URL, error) {
-			switch {
-			case d.endpointAt(r.URL) != nil:
-			case isForUs(r) || awsHost.MatchString(r.URL.Hostname()):
-				return nil, fmt.Errorf("memsqstest: the test refuses a call to %s; give this client the endpoint %s", r.URL.Host, e.URL)
-			case original.Proxy != nil:
-				return original.Proxy(r)
-			}
-			return nil, nil
+	before := guarded.by.Swap(d)
+	t.Cleanup(func() { guarded.by.Store(before) })
+	if original, ok := http.DefaultTransport.(*http.Transport); ok && original != guarded.transport {
+		if guarded.transport = refuseAWS(original); neverStops {
+			http.DefaultTransport = guarded.transport
+		} else {
+			replace[http.RoundTripper](t, &http.DefaultTransport, guarded.transport)
 		}
-		replace[http.RoundTripper](t, &http.DefaultTransport, guarded)
 	}
 	t.Cleanup(e.close) // the consumer makes its last calls before the defaults return
+}
+
+// refuseAWS returns a transport that keeps the calls of a test from AWS. It has the type of the
+// original, which programs assert in order to clone it.
+func refuseAWS(original *http.Transport) *http.Transport {
+	clone := original.Clone()
+	clone.Proxy = func(r *http.Request) (*url.URL, error) {
+		switch d := guarded.by.Load(); {
+		case d.endpointAt(r.URL) != nil:
+		case d != nil && (isForUs(r) || awsHost.MatchString(r.URL.Hostname())):
+			return nil, fmt.Errorf("memsqstest: the test refuses a call to %s; give this client the endpoint %s", r.URL.Host, d.endpoint.URL)
+		case original.Proxy != nil:
+			return original.Proxy(r)
+		}
+		return nil, nil
+	}
+	return clone
 }
 
 // replace replaces a value until the test ends, or until the test replaces it again.

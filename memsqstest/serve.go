@@ -80,7 +80,7 @@ func Serve(t testing.TB, opts ServeOptions) *Endpoint {
 	e.reset(cmp.Or(opts.HandlerTime, defaultHandlerTime))
 	e.setEnv(t)
 	if !opts.EnvOnly {
-		e.redirect(t)
+		e.redirect(t, false)
 	}
 	t.Cleanup(func() {
 		for _, q := range e.allQueues() {

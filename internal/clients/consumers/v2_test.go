@@ -1,10 +1,12 @@
 package consumers_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
@@ -209,12 +212,16 @@ func TestClientBuiltOnce(t *testing.T) {
 	}
 }
 
-// The consumer of one scenario does not spoil the next ones.
+// The consumer of one scenario does not spoil the next ones. It reads http.DefaultTransport for
+// each call, so a change of that variable would be a data race.
 func TestNeverStops(t *testing.T) {
+	var transport http.RoundTripper
 	for _, wait := range []int32{20, 0} {
 		t.Run("", func(t *testing.T) {
 			opts := memsqstest.ConsumerOptions{RequireHandle: true, Loopback: true, Seeds: -1, Skip: append([]string{"stop"}, quick...)}
 			memsqstest.CheckConsumer(t, opts, func(_ context.Context, env *memsqstest.Env) error {
+				transport = cmp.Or(transport, http.DefaultTransport)
+				require.Same(t, transport, http.DefaultTransport)
 				client := sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) { o.HTTPClient, o.BaseEndpoint = new(http.Client), &env.Endpoint })
 				go func() {
 					for ctx := t.Context(); ctx.Err() == nil; time.Sleep(120 * time.Millisecond) {
@@ -233,6 +240,16 @@ func TestNeverStops(t *testing.T) {
 			})
 		})
 	}
+	require.Same(t, transport, http.DefaultTransport)
+
+	// The transport that stays lets later tests reach their own fake of SQS.
+	fake := httptest.NewServer(sqshttp.NewServer(sqshttp.Options{}))
+	defer fake.Close()
+	client := sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) {
+		o.HTTPClient, o.BaseEndpoint, o.Credentials = new(http.Client), &fake.URL, credentials.NewStaticCredentialsProvider("key", "secret", "")
+	})
+	_, err := client.ListQueues(t.Context(), new(sqs.ListQueuesInput))
+	require.NoError(t, err)
 }
 
 func TestCreatesItsQueue(t *testing.T) {
