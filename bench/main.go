@@ -169,7 +169,7 @@ func (u unit) format(x float64) string {
 	if x >= 1e-3 {
 		return fmt.Sprintf("%.2f ms", x*1e3)
 	}
-	return fmt.Sprintf("%.2f µs", x*1e6)
+	return fmt.Sprintf("%.3g µs", x*1e6)
 }
 
 func median(x []float64) float64 {
