@@ -223,10 +223,12 @@ func (w *world) checkReason(m *message) {
 		return
 	}
 	hooked := slices.ContainsFunc(m.deliveries, func(d *delivery) bool { return d.deadLettered != 0 })
+	// A copy whose sync has failed can be in the file. The message then stays, and no hook may be called.
+	unsynced := slices.ContainsFunc(w.lives, func(l *life) bool { return l.failed == m.dead })
 	readsPolicy := w.kind == sdk && !w.consumerPolicy
 	if m.reason == "" && !((d.errorLogged || readsPolicy) && w.disturbed(d.taken, d.ended)) {
 		w.broken(3, "the dead letter of %v has no reason", d)
-	} else if m.reason != "" && !hooked && !w.disturbed(m.dead, m.dead) {
+	} else if m.reason != "" && !hooked && !unsynced && !w.disturbed(m.dead, m.dead) {
 		w.broken(3, "no hook was called for the dead letter of %v", d)
 	}
 }
