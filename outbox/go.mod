@@ -2,7 +2,7 @@ module github.com/memsqs/memsqs/outbox
 
 go 1.26.0
 
-require github.com/memsqs/memsqs v0.0.0-20261225125125-183d8011d78e
+require github.com/memsqs/memsqs v0.0.0-20261225181926-258881aa25f4
 
 require (
 	github.com/dustin/go-humanize v1.0.1 // indirect
