@@ -5,9 +5,9 @@ go 1.26.0
 require (
 	github.com/aws/aws-sdk-go-v2 v1.30.3
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.34.3
-	github.com/memsqs/memsqs v0.0.0-20261225125125-183d8011d78e
-	github.com/memsqs/memsqs/awssqs v0.0.0-20261225125506-84aef61040fc
-	github.com/memsqs/memsqs/durable v0.0.0-20261225125506-84aef61040fc
+	github.com/memsqs/memsqs v0.0.0-20261225181926-258881aa25f4
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261225185649-adb25bd97eaf
+	github.com/memsqs/memsqs/durable v0.0.0-20261225185649-adb25bd97eaf
 	github.com/stretchr/testify v1.12.1
 )
 
