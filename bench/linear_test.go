@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"hash/maphash"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -78,6 +79,7 @@ func model(fifo bool) porcupine.Model {
 		}
 		return s, c.err == nil
 	}
+	seed := maphash.MakeSeed()
 	return porcupine.Model{
 		Init: func() any { return []entry(nil) },
 		Step: func(state, input, _ any) (bool, any) {
@@ -85,6 +87,15 @@ func model(fifo bool) porcupine.Model {
 			return ok, next
 		},
 		Equal: func(a, b any) bool { return slices.Equal(a.([]entry), b.([]entry)) },
+		// Overlapping sends have very many orders. Without a hash, each is compared with all others.
+		Hash: func(state any) uint64 {
+			var h maphash.Hash
+			h.SetSeed(seed)
+			for _, e := range state.([]entry) {
+				maphash.WriteComparable(&h, e)
+			}
+			return h.Sum64()
+		},
 	}
 }
 
