@@ -81,13 +81,3 @@ func (r *reporter) log(level slog.Level, what string, m *memsqs.Message, args ..
 
 // warnings says what a Consumer has warned of.
 type warnings struct{ retention, backoff, denied, cutPolls atomic.Bool }
-
-// ofCutPolls warns once that long polls do not get through.
-func (w *warnings) ofCutPolls(r *reporter, wait time.Duration) {
-	if w.cutPolls.Swap(true) {
-		return
-	}
-	r.later(func() {
-		r.log(slog.LevelWarn, "long polls break off, so the Consumer polls for less; set WaitTime below the timeout of the HTTP client or proxy", nil, "wait", wait)
-	})
-}

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 )
 
@@ -85,4 +86,14 @@ func (w *waitLimit) learn(r pollResult) (cut bool) {
 		}
 	}
 	return cut
+}
+
+// ofCutPolls warns once that long polls do not get through.
+func (w *warnings) ofCutPolls(r *reporter, wait time.Duration) {
+	if w.cutPolls.Swap(true) {
+		return
+	}
+	r.later(func() {
+		r.log(slog.LevelWarn, "long polls break off, so the Consumer polls for less; set WaitTime below the timeout of the HTTP client or proxy", nil, "wait", wait)
+	})
 }

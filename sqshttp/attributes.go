@@ -11,6 +11,13 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/internal/query"
+	"github.com/memsqs/memsqs/internal/rule"
+)
+
+// The limits of Amazon SQS, in the unit of its protocol.
+const (
+	maxWaitSeconds       = int(rule.MaxWaitTime / time.Second)
+	maxVisibilitySeconds = int(rule.MaxVisibilityTimeout / time.Second)
 )
 
 type getAttributesInput struct {
@@ -192,9 +199,9 @@ func (s *Server) apply(values map[string]string, cfg *memsqs.Config, fifo bool, 
 		case "MessageRetentionPeriod":
 			cfg.Retention = seconds(60, 1_209_600)
 		case "ReceiveMessageWaitTimeSeconds":
-			cfg.WaitTime = seconds(0, 20)
+			cfg.WaitTime = seconds(0, maxWaitSeconds)
 		case "VisibilityTimeout":
-			cfg.VisibilityTimeout = new(seconds(0, 43_200))
+			cfg.VisibilityTimeout = new(seconds(0, maxVisibilitySeconds))
 
 		case "FifoQueue":
 			if !boolean() && valid {

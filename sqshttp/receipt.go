@@ -147,7 +147,7 @@ func checkVisibilityChange(r *receipt, prefix string) error {
 		return missing(prefix + "ReceiptHandle")
 	case n == nil:
 		return missing(prefix + "VisibilityTimeout")
-	case *n < 0 || *n > 43_200: // rule 7.5
+	case *n < 0 || *n > maxVisibilitySeconds: // rule 7.5
 		return invalidValue("VisibilityTimeout", *n, "Must be between 0 and 43200.")
 	}
 	return nil

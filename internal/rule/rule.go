@@ -14,10 +14,13 @@ import (
 
 // The limits of Amazon SQS.
 const (
-	MaxAttributes   = 10
-	MaxBatchEntries = 10
-	MaxBatchSize    = 1 << 20 // bytes of all messages together
-	MaxDelay        = 15 * time.Minute
+	MaxAttributes        = 10
+	MaxBatchEntries      = 10
+	MaxBatchSize         = 1 << 20 // bytes of all messages together
+	MaxDelay             = 15 * time.Minute
+	MaxWaitTime          = 20 * time.Second
+	MaxVisibilityTimeout = 12 * time.Hour // counted from the receive, with all extensions
+	MaxRetention         = 14 * 24 * time.Hour
 )
 
 // A Broken is a rule that a call breaks. Each check returns nil if there is none.
