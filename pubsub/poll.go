@@ -64,7 +64,7 @@ func (*localPoller) learn(pollResult) {}
 type networkPoller struct {
 	ctx   context.Context
 	limit waitLimit
-	warn  func(wait time.Duration) // called when something is known to cut polls
+	warn  func(wait time.Duration) // called when something seems to cut polls
 }
 
 func (p *networkPoller) waitTime(longest time.Duration, draining bool) time.Duration {

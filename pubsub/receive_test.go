@@ -3,7 +3,9 @@ package pubsub_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -245,4 +247,41 @@ func TestStopTriesAllPrefetchedMessagesInTime(t *testing.T) {
 		require.EqualValues(t, tried, q.Stats().Received)
 		require.LessOrEqual(t, time.Since(began), time.Hour+21*time.Second)
 	})
+}
+
+func TestOnlyAPassingFailureOfAReceiveIsQuiet(t *testing.T) {
+	for name, tt := range map[string]struct {
+		errs     []error
+		takes    time.Duration
+		warnings int
+	}{
+		"one":       {errs: []error{errThrottled}},
+		"two":       {errs: []error{errThrottled, errThrottled}, warnings: 1},
+		"denied":    {errs: []error{verdict{error: errors.New("access denied")}}, warnings: 1},
+		"no answer": {errs: []error{context.DeadlineExceeded}, takes: 80 * time.Second, warnings: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				j := newJournal()
+				errs := tt.errs
+				var log strings.Builder
+				c := &pubsub.Consumer{
+					Queue: &tap{Receiver: newQueue(t, memsqs.Config{}), onReceive: func(memsqs.ReceiveInput) (err error) {
+						if len(errs) > 0 {
+							time.Sleep(tt.takes)
+							err, errs = errs[0], errs[1:]
+						}
+						return err
+					}},
+					Handler: j.sleeper(0), Hooks: j.hooks(), Logger: slog.New(slog.NewTextHandler(&log, nil)),
+				}
+				stop := start(t, c)
+				time.Sleep(tt.takes + time.Second)
+				require.Equal(t, tt.warnings > 0, c.Health().Err != nil)
+				require.NoError(t, stop())
+				require.Equal(t, tt.warnings, strings.Count(log.String(), "WARN"))
+				require.Len(t, j.of("queueError"), len(tt.errs), "the hook sees each failure")
+			})
+		})
+	}
 }

@@ -13,7 +13,7 @@ const (
 	// lateAnswer is how long after its wait time an answer shows that the client has repeated a poll.
 	lateAnswer = 2 * time.Second
 
-	// pollHold is how long polls stay short when something is known to cut longer ones.
+	// pollHold is how long polls stay short when something seems to cut longer ones.
 	pollHold = time.Hour
 )
 
@@ -23,13 +23,25 @@ const (
 // drops when a poll breaks off. Then it grows again, because the cause may have been an outage, or
 // may have been repaired. It grows by a second at a time: a poll that is too long by a second is
 // abandoned for only a second.
+//
+// One failure proves nothing. Only if the growing limit breaks off again, in the second that it has
+// just gained, does a timeout get the blame. The limit then stays below that time for pollHold.
 type waitLimit struct {
-	wait   time.Duration
-	proven time.Duration // the longest wait that has come to its end since a poll last broke off
-	growAt instant       // the limit does not grow earlier
+	wait    time.Duration
+	proven  time.Duration // the longest wait that has come to its end since a poll last broke off
+	suspect time.Duration // the wait at which a poll last broke off; zero once that has got through
+
+	// The limit does not grow beyond ceiling before holdEnd.
+	ceiling time.Duration
+	holdEnd instant
+
+	// eager is true if the first timeout of a client starts a hold.
+	eager bool
 }
 
-func newWaitLimit() waitLimit { return waitLimit{wait: maxWaitTime} }
+// newWaitLimit returns the limit for Messages. It is eager, because the user's loop gets the error
+// of each poll that is too long.
+func newWaitLimit() waitLimit { return waitLimit{wait: maxWaitTime, eager: true} }
 
 // A pollResult says how a poll has ended.
 type pollResult struct {
@@ -45,7 +57,7 @@ func (r pollResult) took() time.Duration { return r.ended.sub(r.began) }
 // brokeOff reports whether something may have cut the poll while it waited.
 func (r pollResult) brokeOff() bool {
 	if r.gotMessages {
-		// The AWS SDK repeats a poll that has timed out, and hides that if a repetition succeeds.
+		// A Receiver can repeat a poll that has timed out, and hide that if a repetition succeeds.
 		return r.took() > r.wait+lateAnswer
 	}
 	return r.err != nil && r.took() >= shortestPoll
@@ -54,46 +66,71 @@ func (r pollResult) brokeOff() bool {
 // waitedInFull reports whether the poll shows that its wait time gets through.
 func (r pollResult) waitedInFull() bool { return !r.gotMessages && r.err == nil && r.took() >= r.wait }
 
+// gaveUp reports whether this package has ended a call that got no answer in time.
+func (r pollResult) gaveUp() bool { return r.err != nil && r.took() >= r.wait+r.patience }
+
 // clientTimedOut reports whether the poll has met a timeout other than that of this package.
 func (r pollResult) clientTimedOut() bool {
 	e, ok := errors.AsType[interface {
 		error
 		Timeout() bool
 	}](r.err)
-	return ok && e.Timeout() && r.took() < r.wait+r.patience
+	return ok && e.Timeout() && !r.gaveUp()
 }
 
-// learn adapts the limit to a poll. It reports whether something is now known to cut long polls.
+// learn adapts the limit to a poll. It reports whether something seems to cut long polls.
 func (w *waitLimit) learn(r pollResult) (cut bool) {
 	switch {
 	case r.waitedInFull():
-		w.proven = max(w.proven, r.wait)
-		if r.wait >= w.wait && r.ended >= w.growAt {
-			w.wait = min(w.wait+shortestPoll, maxWaitTime)
-		}
+		w.grow(r)
 	case r.brokeOff() && r.wait > shortestPoll:
-		// The AWS SDK makes three tries, so a quarter of the time is less than one of them.
-		shorter := max(min(r.wait/2, r.took()/4).Truncate(time.Second), shortestPoll)
-		onlyShorterWork := 0 < w.proven && w.proven < r.wait
-		if onlyShorterWork {
-			shorter = max(shorter, w.proven)
-		}
-		w.wait = min(w.wait, shorter)
-		w.proven = 0
-		cut = onlyShorterWork || r.clientTimedOut()
-		if cut {
-			w.growAt = r.ended.add(pollHold)
-		}
+		return w.shrink(r)
+	}
+	return false
+}
+
+// grow notes a poll that has waited in full.
+func (w *waitLimit) grow(r pollResult) {
+	w.proven = max(w.proven, r.wait)
+	if w.proven >= w.suspect {
+		w.suspect = 0
+	}
+	held := r.ended < w.holdEnd && w.wait >= w.ceiling
+	if r.wait >= w.wait && !held {
+		w.wait = min(w.wait+shortestPoll, maxWaitTime)
+	}
+}
+
+// shrink notes a poll that has broken off. It reports whether a timeout gets the blame.
+func (w *waitLimit) shrink(r pollResult) (cut bool) {
+	proven := w.proven
+	w.proven = 0
+	if r.took() < proven {
+		return false // longer polls have got through, so only a second failure counts
+	}
+	justBeyondProven := 0 < proven && proven < r.wait && r.wait <= proven+shortestPoll
+	cut = w.suspect > 0 && justBeyondProven
+	w.suspect = min(r.wait, r.took())
+
+	// If the Receiver has made three tries, a quarter of the time is less than one of them.
+	shorter := min(r.wait/2, r.took()/4).Truncate(time.Second)
+	if cut {
+		shorter = proven
+	}
+	w.wait = min(w.wait, max(shorter, shortestPoll))
+	if cut || w.eager && r.clientTimedOut() {
+		w.ceiling = w.wait
+		w.holdEnd = r.ended.add(pollHold)
 	}
 	return cut
 }
 
-// ofCutPolls warns once that long polls do not get through.
+// ofCutPolls warns once that long polls seem not to get through.
 func (w *warnings) ofCutPolls(r *reporter, wait time.Duration) {
 	if w.cutPolls.Swap(true) {
 		return
 	}
 	r.later(func() {
-		r.log(slog.LevelWarn, "long polls break off, so the Consumer polls for less; set WaitTime below the timeout of the HTTP client or proxy", nil, "wait", wait)
+		r.log(slog.LevelWarn, "a timeout may be cutting long polls, so the Consumer polls for less; set WaitTime below the timeout of the HTTP client or proxy", nil, "wait", wait)
 	})
 }

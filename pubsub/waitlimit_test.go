@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -171,5 +172,104 @@ func TestMessagesPollsForLessWhileLongPollsAreCut(t *testing.T) {
 		}
 		require.Equal(t, []error{os.ErrDeadlineExceeded}, errs)
 		time.Sleep(time.Minute)
+	})
+}
+
+// A failingPolls is a remote queue whose next long polls fail after a time.
+type failingPolls struct {
+	pubsub.Receiver
+
+	mu    sync.Mutex // guards the fields below
+	next  []time.Duration
+	waits []time.Duration // of all polls
+}
+
+func (q *failingPolls) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	q.mu.Lock()
+	q.waits = append(q.waits, *in.WaitTime)
+	var after time.Duration
+	if len(q.next) > 0 && *in.WaitTime > q.next[0] {
+		after, q.next = q.next[0], q.next[1:]
+	}
+	q.mu.Unlock()
+	if after > 0 {
+		time.Sleep(after)
+		return nil, os.ErrDeadlineExceeded
+	}
+	time.Sleep(10 * time.Millisecond)
+	return q.Receiver.Receive(ctx, in)
+}
+
+// failAfter makes the next poll that waits for longer than d fail after d.
+func (q *failingPolls) failAfter(d time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.next = append(q.next, d)
+}
+
+// waitsOfNext returns the wait times of the polls that begin within d.
+func (q *failingPolls) waitsOfNext(d time.Duration) []time.Duration {
+	q.mu.Lock()
+	q.waits = nil
+	q.mu.Unlock()
+	time.Sleep(d)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.waits)
+}
+
+func TestSingleFailuresOfABusyQueueAreNoCutPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		client := &failingPolls{Receiver: q}
+		send(t, q, slices.Repeat([]string{"backlog"}, 100)...)
+		time.Sleep(time.Second)
+		var log strings.Builder
+		stop := start(t, &pubsub.Consumer{
+			Queue: client, Concurrency: 50, Handler: newJournal().sleeper(0), Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		for _, after := range []time.Duration{2500 * time.Millisecond, 1500 * time.Millisecond} {
+			for i := range 20 {
+				if i == 10 {
+					client.failAfter(after)
+				}
+				time.Sleep(4 * time.Second)
+				send(t, q, "job")
+			}
+		}
+		time.Sleep(4 * time.Minute)
+		require.Equal(t, 20*time.Second, slices.Min(client.waitsOfNext(time.Minute)))
+		require.NoError(t, stop())
+		require.Empty(t, log.String())
+	})
+}
+
+func TestOneFailureDoesNotShortenPollsThatHaveGotThrough(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := &failingPolls{Receiver: newQueue(t, memsqs.Config{})}
+		stop := start(t, &pubsub.Consumer{Queue: client, Handler: newJournal().sleeper(0)})
+		time.Sleep(time.Minute)
+		client.failAfter(12 * time.Second)
+		require.Equal(t, 20*time.Second, slices.Min(client.waitsOfNext(2*time.Minute)))
+
+		client.failAfter(12 * time.Second) // a new proxy
+		client.failAfter(12 * time.Second)
+		require.Equal(t, 3*time.Second, slices.Min(client.waitsOfNext(2*time.Minute)))
+		require.NoError(t, stop())
+	})
+}
+
+func TestPollsReturnToTheirCeilingAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := &failingPolls{Receiver: newQueue(t, memsqs.Config{})}
+		client.failAfter(10500 * time.Millisecond)
+		client.failAfter(10500 * time.Millisecond)
+		stop := start(t, &pubsub.Consumer{Queue: client, Handler: newJournal().sleeper(0)})
+		time.Sleep(5 * time.Minute)
+		client.failAfter(3 * time.Second)
+		client.failAfter(3 * time.Second)
+		require.Equal(t, time.Second, slices.Min(client.waitsOfNext(2*time.Minute)))
+		require.Equal(t, []time.Duration{10 * time.Second}, slices.Compact(client.waitsOfNext(10*time.Minute)))
+		require.NoError(t, stop())
 	})
 }
