@@ -97,7 +97,8 @@ type Consumer struct {
 	// If DeadLetterQueue is nil, the Consumer uses the settings of its queue: the [memsqs.Config],
 	// or the redrive policy on Amazon SQS. The package comment lists the permissions for that.
 	//
-	// Without a dead-letter queue, a Permanent error is like any other error.
+	// Without a dead-letter queue, a Permanent error is like any other error: the message is tried
+	// until it expires. To give up on such messages without keeping them, use [Discard].
 	DeadLetterQueue Sender
 	MaxReceiveCount int
 
@@ -194,7 +195,7 @@ func (c *Consumer) check(ctx context.Context) error {
 	case c.MaxReceiveCount < 0:
 		return refuse(bad, "MaxReceiveCount is %d; it must be positive, or 0", c.MaxReceiveCount)
 	case c.MaxReceiveCount > 0 && c.deadLetterQueue() == nil:
-		return refuse(memsqs.ErrMissingParameter, "MaxReceiveCount is %d, but there is no DeadLetterQueue", c.MaxReceiveCount)
+		return refuse(memsqs.ErrMissingParameter, "MaxReceiveCount is %d, but there is no DeadLetterQueue; set one, or set it to pubsub.Discard to drop messages", c.MaxReceiveCount)
 	case c.MaxCalls < 0:
 		return refuse(bad, "MaxCalls is %d; it must be positive, or 0 for 100", c.MaxCalls)
 	case c.MaxMessages < 0 || c.MaxMessages > maxBatchEntries:

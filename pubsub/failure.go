@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -29,6 +30,15 @@ func Permanent(err error) error {
 	return &verdict{error: err, permanent: true}
 }
 
+// IsPermanent reports whether a [Consumer] treats err as a [Permanent] error when a handler returns
+// it. Use it in middleware, hooks and tests.
+//
+// It looks through wrapped and joined errors in the order of [errors.As], and the first Permanent or
+// [RetryAfter] error that it finds decides. [Batch] ignores both inside a list of errors, so call
+// IsPermanent on the result of the handler that Batch returns. A Consumer also ignores both if its
+// stop has interrupted the handler.
+func IsPermanent(err error) bool { return verdictOf(unwrappable(err)).permanent }
+
 // RetryAfter returns an error that tells a [Consumer] to try the message again after d, instead of
 // after its Backoff. Like a backoff, d is at most 12 hours, and the attempt counts towards
 // MaxReceiveCount. To make all messages wait, use [Consumer.Pause].
@@ -50,6 +60,14 @@ type verdict struct {
 }
 
 func (v *verdict) Unwrap() error { return v.error }
+
+// verdictOf returns the verdict in err that counts, or the zero verdict if there is none.
+func verdictOf(err error) verdict {
+	if v, ok := errors.AsType[*verdict](err); ok {
+		return *v
+	}
+	return verdict{}
+}
 
 // A failure is the end of an attempt that has not succeeded.
 type failure struct {

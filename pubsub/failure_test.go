@@ -160,3 +160,41 @@ func TestDistantPolicyDoesNotCountReceivesInAnotherQueue(t *testing.T) {
 		require.Len(t, j.lines, 3)
 	})
 }
+
+// A brokenError panics when a nil pointer to it is unwrapped.
+type brokenError struct{ error }
+
+func (e *brokenError) Unwrap() error { return e.error }
+
+func TestIsPermanentAgreesWithTheConsumer(t *testing.T) {
+	permanent, later := pubsub.Permanent(errThrottled), pubsub.RetryAfter(time.Hour, errThrottled)
+	for name, tt := range map[string]struct {
+		err  error
+		want bool
+	}{
+		"nil":                  {nil, false},
+		"ordinary":             {errThrottled, false},
+		"Permanent":            {permanent, true},
+		"RetryAfter":           {later, false},
+		"wrapped":              {fmt.Errorf("mail: %w", permanent), true},
+		"only its text":        {fmt.Errorf("mail: %v", permanent), false},
+		"around RetryAfter":    {pubsub.Permanent(later), true},
+		"inside RetryAfter":    {pubsub.RetryAfter(time.Hour, permanent), false},
+		"joined":               {errors.Join(errThrottled, permanent), true},
+		"before RetryAfter":    {errors.Join(permanent, later), true},
+		"after RetryAfter":     {errors.Join(later, permanent), false},
+		"in a panic":           {&pubsub.PanicError{Value: permanent}, true},
+		"around a nil pointer": {pubsub.Permanent((*brokenError)(nil)), false},
+		"a nil pointer":        {(*brokenError)(nil), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, dead := withDeadLetters(t, 5)
+				send(t, q, "a")
+				runFor(t, &pubsub.Consumer{Queue: q, Handler: newJournal().failing(1, tt.err)}, time.Millisecond)
+				require.Equal(t, tt.want, dead.Stats().Messages == 1)
+				require.Equal(t, tt.want, pubsub.IsPermanent(tt.err))
+			})
+		})
+	}
+}

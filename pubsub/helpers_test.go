@@ -171,6 +171,29 @@ func (j *journal) waiter(err error) func(context.Context, memsqs.Message) error 
 	}
 }
 
+// A logbook collects the lines of a logger, without their times.
+type logbook struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (b *logbook) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, rest, _ := strings.Cut(string(line), " ")
+	b.lines = append(b.lines, strings.TrimSpace(rest))
+	return len(line), nil
+}
+
+func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
+
+// with returns the lines that contain s.
+func (b *logbook) with(s string) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(b.lines), func(line string) bool { return !strings.Contains(line, s) })
+}
+
 // start runs c in the background. The result makes it stop and returns the error of Run.
 func start(t testing.TB, c *pubsub.Consumer) (stop func() error) {
 	t.Helper()

@@ -61,8 +61,8 @@ var (
 func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.Duration) {
 	r := p.queue.loop.report
 	var asked verdict // by the handler
-	if v, ok := errors.AsType[*verdict](f.err); ok && !f.stopped {
-		asked = *v
+	if !f.stopped {
+		asked = verdictOf(f.err)
 	}
 	switch {
 	case f.stopped:

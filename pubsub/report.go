@@ -24,8 +24,8 @@ type Hooks struct {
 	// Handled is called when a handler has returned.
 	Handled func(m memsqs.Message, err error, took time.Duration)
 
-	// DeadLettered is called when a message has gone to the dead-letter queue. The error
-	// says why.
+	// DeadLettered is called when a message has gone to the dead-letter queue, or to [Discard].
+	// The error says why.
 	DeadLettered func(m memsqs.Message, err error)
 
 	// Deleted is called when a message has been deleted.

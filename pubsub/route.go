@@ -92,7 +92,7 @@ func (*copyRoute) progress(l *lease, s Settings, _ instant) progress {
 
 func (r *copyRoute) reach(own, chosen *target) *target {
 	t := *own
-	if chosen != nil {
+	if chosen != nil && !chosen.discards() {
 		if !chosen.wraps(own) {
 			return nil // a copy must not bypass the user's Sender
 		}

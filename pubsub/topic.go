@@ -58,6 +58,8 @@ type Subscription struct {
 	//
 	// A FIFO group goes on after a message that Queue can never accept. After other failures, the
 	// rest of the group follows its message, to keep the order.
+	//
+	// It cannot be [Discard], because a Topic has no log that would report the loss.
 	DeadLetter Sender
 }
 
@@ -113,6 +115,9 @@ func fanOut(ctx context.Context, in []memsqs.SendInput, ids *Publisher, subscrip
 		}
 		d := &deliveries[i]
 		d.Subscription, d.dead, d.messages = s, Describe(s.DeadLetter), standard
+		if d.dead.discards() {
+			return refuse(memsqs.ErrInvalidParameterValue, "the DeadLetter of subscription %q is pubsub.Discard, which works only in a Consumer; leave it nil, and log the error of Publish", s.Name)
+		}
 		if queue.FIFO {
 			d.messages = fifo
 			turns = append(turns, &d.turn)

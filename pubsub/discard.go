@@ -1,0 +1,70 @@
+package pubsub
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/memsqs/memsqs"
+)
+
+// Discard is a DeadLetterQueue for a [Consumer] that keeps nothing. This Consumer tries a message
+// three times, and then gives up:
+//
+//	pubsub.Consumer{Queue: queue, Handler: handle, DeadLetterQueue: pubsub.Discard, MaxReceiveCount: 3}
+//
+// A message is discarded whenever it would go to another DeadLetterQueue: after a [Permanent] error,
+// when its last attempt fails or a stop interrupts it, or when it would expire before its next
+// attempt. The Consumer logs an error with the message's id and the reason, calls the hook
+// DeadLettered, and then deletes the message. If the delete fails until the visibility timeout ends,
+// the message comes back and gets another attempt.
+//
+// A queue's own dead-letter queue gets only the messages that use up the queue's MaxReceiveCount
+// before that of the Consumer.
+//
+// Discard is a [Sender], so you can wrap it, for example to discard only some kinds of messages. The
+// wrapper must pass on its context. Discard refuses all other sends, such as those of a [Publisher],
+// with [memsqs.ErrInvalidParameterValue], because nothing would log the loss.
+const Discard = discard(0)
+
+// discard is the type of Discard. It is a number so that Discard can be a constant.
+type discard int
+
+// discardedKey is the context key of the *atomic.Bool that Discard sets when it accepts a message.
+type discardedKey struct{}
+
+// allowDiscard returns a context with which Discard accepts messages, and a flag that says whether
+// it has. The context reaches Discard even through a wrapper that has no method Unwrap.
+func allowDiscard(ctx context.Context) (context.Context, *atomic.Bool) {
+	discarded := new(atomic.Bool)
+	return context.WithValue(ctx, discardedKey{}, discarded), discarded
+}
+
+// Send implements [Sender].
+func (discard) Send(ctx context.Context, _ memsqs.SendInput) (memsqs.SendResult, error) {
+	if ctx == nil {
+		return memsqs.SendResult{}, refuse(memsqs.ErrInvalidParameterValue, "the context is nil")
+	}
+	discarded, ok := ctx.Value(discardedKey{}).(*atomic.Bool)
+	if !ok {
+		return memsqs.SendResult{}, refuse(memsqs.ErrInvalidParameterValue,
+			"pubsub.Discard works only as the DeadLetterQueue of a Consumer, and a wrapper must pass on its context")
+	}
+	discarded.Store(true)
+	return memsqs.SendResult{}, nil
+}
+
+// SendBatch implements [Sender].
+func (d discard) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
+	if _, err := d.Send(ctx, memsqs.SendInput{}); err != nil {
+		return nil, err
+	}
+	return make([]memsqs.SendResult, len(in)), nil
+}
+
+// discards reports whether the queue is Discard, or a wrapper that unwraps to it.
+func (d Description) discards() bool {
+	for range layers[discard](d.queue) {
+		return true
+	}
+	return false
+}
