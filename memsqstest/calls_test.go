@@ -2,13 +2,11 @@ package memsqstest_test
 
 import (
 	"context"
-	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,122 +18,132 @@ import (
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
-// get makes a call in the Query protocol, and returns the answer or the error.
-func get(ctx context.Context, client *http.Client, url string) string {
-	r, err := http.NewRequestWithContext(ctx, "GET", url, nil)
-	if err != nil {
-		return err.Error()
+func operationsOf(calls []memsqstest.Call) (names []string) {
+	for _, c := range calls {
+		names = append(names, c.Operation)
 	}
-	resp, err := client.Do(r)
-	if err != nil {
-		return err.Error()
-	}
-	defer resp.Body.Close()
-	body, _ := io.ReadAll(resp.Body)
-	return string(body)
+	return names
 }
 
-func TestBusyLoops(t *testing.T) {
-	outage := func(q *memsqstest.Queue) { q.Fail(-1, "", memsqstest.Code("ServiceUnavailable")) }
-	for name, tt := range map[string]struct {
-		calls, warning string
-		setUp          func(*memsqstest.Queue)
-	}{
-		"outage":       {"queue?Action=ReceiveMessage", "ServiceUnavailable", outage},
-		"sends":        {"queue?Action=SendMessage&MessageBody=a", "ServiceUnavailable", outage},
-		"wrong name":   {"other?Action=ReceiveMessage", "NonExistentQueue", nil},
-		"invalid call": {"queue?Action=ReceiveMessage&WaitTimeSeconds=30", "WaitTimeSeconds", nil},
-		"wrong handle": {"queue?Action=DeleteMessage&ReceiptHandle=a", "receipt handle is invalid", nil},
-		"short polls":  {"queue?Action=ReceiveMessage", "no wait time", nil},
-		"counting":     {"queue?Action=GetQueueAttributes", "the same answer again", nil},
-		"no topic":     {"?Action=Publish&Message=a&TopicArn=arn:aws:sns:us-east-1:000000000000:a", "NotFound", nil},
-		"two calls":    {"?Action=GetQueueUrl&QueueName=queue queue?Action=ReceiveMessage", "ServiceUnavailable", outage},
-		"same message": {"queue?Action=ReceiveMessage&VisibilityTimeout=0", "come back again", func(q *memsqstest.Queue) { q.Put("a") }},
-		"latency": {"queue?Action=ReceiveMessage", "ServiceUnavailable", func(q *memsqstest.Queue) {
-			q.Fail(-1, "", memsqstest.Slow(5*time.Millisecond))
-			outage(q)
-		}},
+func TestCallsOfMethods(t *testing.T) {
+	ctx, q := t.Context(), memsqstest.NewQueue(t, memsqs.Config{})
+	attributes := map[string]memsqs.Attribute{"shop": {DataType: "String", StringValue: "a"}}
+	sent, err := q.Send(ctx, memsqs.SendInput{Body: "a", Attributes: attributes, Shareable: true})
+	require.NoError(t, err)
+	msgs := receive(t, q)
+	handle := msgs[0].ReceiptHandle
+	require.NoError(t, q.ChangeVisibility(ctx, handle, time.Minute))
+	q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))
+	failed := q.DeleteBatch(ctx, []string{handle})
+	require.NoError(t, q.Delete(ctx, handle))
+	require.NoError(t, q.Purge(ctx))
+
+	want := attributes["shop"]
+	clear(attributes)
+	clear(msgs[0].Attributes)
+	calls := q.Calls()
+	require.Equal(t, []string{"SendMessage", "ReceiveMessage", "ChangeMessageVisibility", "DeleteMessageBatch", "DeleteMessage", "PurgeQueue"}, operationsOf(calls))
+	require.Equal(t, []memsqs.SendInput{{Body: "a", Attributes: map[string]memsqs.Attribute{"shop": want}}}, calls[0].Send)
+	require.Equal(t, []memsqs.SendResult{sent}, calls[0].Sent)
+	require.Equal(t, want, calls[1].Received[0].Attributes["shop"])
+	require.Equal(t, []memsqs.VisibilityChange{{ReceiptHandle: handle, Timeout: time.Minute}}, calls[2].Change)
+	require.Error(t, failed)
+	require.Equal(t, []memsqstest.Call{
+		{Operation: "DeleteMessageBatch", Delete: []string{handle}, Err: failed},
+		{Operation: "DeleteMessage", Delete: []string{handle}},
+	}, q.Calls("DeleteMessage"))
+	require.Len(t, q.Calls("DeleteMessageBatch", "PurgeQueue"), 2)
+}
+
+// Each way lists a request once, even if the request never reaches the queue.
+func TestCallsOfRequests(t *testing.T) {
+	type wrapper struct{ memsqs.AnyQueue }
+	for name, open := range map[string]func(*testing.T) (*memsqstest.Queue, *http.Client, string){
+		"in process": func(t *testing.T) (*memsqstest.Queue, *http.Client, string) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			return q, memsqstest.HTTPClient(t, q), "http://localhost"
+		},
+		"wrapped, on a server of the test": func(t *testing.T) (*memsqstest.Queue, *http.Client, string) {
+			q, server := memsqstest.NewQueue(t, memsqs.Config{}), sqshttp.NewServer(sqshttp.Options{})
+			require.NoError(t, server.Add(wrapper{q}))
+			s := httptest.NewServer(server)
+			t.Cleanup(s.Close)
+			return q, s.Client(), s.URL
+		},
+		"created by the program": func(t *testing.T) (*memsqstest.Queue, *http.Client, string) {
+			server := sqshttp.NewServer(sqshttp.Options{})
+			client := &http.Client{Transport: server}
+			get(t.Context(), client, "http://localhost?Action=CreateQueue&QueueName=queue")
+			return memsqstest.Watch(t, server.Queue("queue")), client, "http://localhost"
+		},
 	} {
-		if testing.Short() && name != "two calls" && name != "wrong name" {
-			continue
-		}
-		t.Run(name, inBubble(func(t *testing.T) {
-			var turns atomic.Int64
-			output := failure(t, func(t testing.TB) {
-				q := memsqstest.NewQueue(t, memsqs.Config{})
-				if tt.setUp != nil {
-					tt.setUp(q)
-				}
-				client := memsqstest.HTTPClient(t, q)
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				for range 3 {
-					go func() {
-						for ctx.Err() == nil && turns.Add(1) < 3000 {
-							for call := range strings.FieldsSeq(tt.calls) {
-								get(ctx, client, "http://localhost/"+call)
-							}
-						}
-					}()
-				}
-				time.Sleep(time.Hour)
-				q.CheckWarnings()
-			})
-			require.Less(t, turns.Load(), int64(3000))
-			warning, _, _ := strings.Cut(output, "\n")
-			require.Contains(t, warning, tt.warning)
-		}))
+		t.Run(name, func(t *testing.T) {
+			q, client, url := open(t)
+			call := func(query string) string { return get(t.Context(), client, url+"/000000000000/queue?Action="+query) }
+			q.Fail(1, "GetQueueAttributes", memsqstest.Code("QueueDoesNotExist"))
+			q.Fail(1, "SendMessage", memsqstest.Code("RequestThrottled"))
+			call("GetQueueAttributes")
+			const entry = "&SendMessageBatchRequestEntry."
+			call("SendMessageBatch" + entry + "1.Id=x" + entry + "1.MessageBody=a" + entry + "2.Id=y" + entry + "2.MessageBody=b")
+			call("ReceiveMessage&WaitTimeSeconds=21")
+			call("ReceiveMessage&WaitTimeSeconds=20&MaxNumberOfMessages=10")
+			call("ChangeMessageVisibility&ReceiptHandle=wrong")
+
+			calls := q.Calls()
+			require.Equal(t, []string{"GetQueueAttributes", "SendMessageBatch", "ReceiveMessage", "ReceiveMessage", "ChangeMessageVisibility"}, operationsOf(calls))
+			require.ErrorIs(t, calls[0].Err, memsqstest.Code("QueueDoesNotExist"))
+			require.NotErrorIs(t, calls[0].Err, memsqstest.Code("RequestThrottled"))
+
+			require.Equal(t, []memsqs.SendInput{{Body: "a"}, {Body: "b"}}, calls[1].Send)
+			var batch *memsqs.BatchError
+			require.ErrorAs(t, calls[1].Err, &batch)
+			require.Len(t, batch.Failed, 1)
+			require.ErrorIs(t, batch.Failed[0], memsqstest.Code("RequestThrottled"))
+
+			require.ErrorIs(t, calls[2].Err, memsqs.ErrInvalidParameterValue)
+			require.Equal(t, memsqs.ReceiveInput{MaxMessages: 10, WaitTime: new(20 * time.Second)}, calls[3].Receive)
+			require.Equal(t, []memsqs.SendResult{{}, {MessageID: calls[3].Received[0].ID}}, calls[1].Sent)
+			require.ErrorIs(t, calls[4].Err, memsqstest.Code("MissingParameter"))
+		})
 	}
 }
 
-func TestSlowedLoopIsNotLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := memsqstest.NewQueue(t, memsqs.Config{VisibilityTimeout: new(12 * time.Hour)})
-		client := memsqstest.HTTPClient(t)
-		go func() {
-			for t.Context().Err() == nil {
-				get(t.Context(), client, "http://localhost/queue?Action=ReceiveMessage")
-			}
-		}()
-		q.Put("after the queue is there")
-		time.Sleep(time.Hour)
-		require.NoError(t, client.Transport.(*sqshttp.Server).Add(q))
-		q.Wait(time.Nanosecond, "after the queue is there", memsqs.EventReceived)
-
-		time.Sleep(time.Hour)
-		q.Put("after empty receives")
-		q.Wait(time.Nanosecond, "after empty receives", memsqs.EventReceived)
-
-		repair := q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
-		time.Sleep(time.Hour)
-		q.Put("after an outage")
-		repair()
-		q.Wait(time.Nanosecond, "after an outage", memsqs.EventReceived)
+func TestCallIsListedWhenItStarts(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		go q.Receive(t.Context(), longPoll)
+		synctest.Wait()
+		require.Equal(t, []memsqstest.Call{{Operation: "ReceiveMessage", Receive: longPoll, Pending: true}}, q.Calls())
+		q.Put("a")
+		synctest.Wait()
+		require.False(t, q.Calls()[0].Pending)
+		require.Equal(t, []string{"a"}, bodies(q.Calls()[0].Received))
 	})
 }
 
-func TestCarefulProgramsAreNotSlowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := memsqstest.NewQueue(t, memsqs.Config{})
-		client, start := memsqstest.HTTPClient(t, q), time.Now()
-		for range 2100 { // asks for the URL before each send
-			get(t.Context(), client, "http://localhost/?Action=GetQueueUrl&QueueName=queue")
-			get(t.Context(), client, "http://localhost/queue?Action=SendMessage&MessageBody=a")
-		}
-		q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
-		var pollers sync.WaitGroup
-		for range 100 {
-			pollers.Go(func() {
-				for range 30 {
-					get(t.Context(), client, "http://localhost/queue?Action=ReceiveMessage")
-					time.Sleep(time.Microsecond)
-				}
-			})
-		}
-		pollers.Wait()
-		require.Equal(t, 30*time.Microsecond, time.Since(start))
-		q.CheckWarnings()
-	})
+// An assertion that there was no call must not pass by mistake.
+func TestCallsRefusesWhatItCannotKnow(t *testing.T) {
+	type PurgeQueueInput struct{}
+	type ListQueuesInput struct{}
+	for want, ask := range map[string]func(*memsqstest.Queue){
+		`the operation is "Delete"`:     func(q *memsqstest.Queue) { q.Calls("Delete") },
+		`the operation is "Publish"`:    func(q *memsqstest.Queue) { q.Calls("Publish") },
+		`the operation is "ListQueues"`: func(q *memsqstest.Queue) { memsqstest.Inputs[ListQueuesInput](q) },
+		"it must be an input":           func(q *memsqstest.Queue) { memsqstest.Inputs[*PurgeQueueInput](q) },
+		"has not come from a client":    func(q *memsqstest.Queue) { memsqstest.Inputs[PurgeQueueInput](q) },
+		"over 100000 calls": func(q *memsqstest.Queue) {
+			for range 100_000 {
+				q.Delete(t.Context(), "")
+			}
+			q.Calls()
+		},
+	} {
+		require.Contains(t, failure(t, func(t testing.TB) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Purge(t.Context())
+			ask(q)
+		}), want)
+	}
 }
 
 func TestLogExplains(t *testing.T) {

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/rule"
 	"github.com/memsqs/memsqs/memsqstest/internal/bubble"
 	"github.com/memsqs/memsqs/memsqstest/internal/watch"
 )
 
-// This file has the time of an Endpoint.
+// This file has the clock of an Endpoint, which skips time, and the waits that use it.
 
 const (
 	tick = 5 * time.Millisecond
@@ -96,7 +97,7 @@ func (e *Endpoint) endPolls() bool {
 	}
 	polls := slices.ContainsFunc(e.allQueues(), func(q *Queue) bool { return q.Stats().Waiting > 0 })
 	if polls {
-		e.advance(20*time.Second, "the program must get out of its long poll")
+		e.advance(rule.MaxWaitTime, "the program must get out of its long poll")
 	}
 	return polls
 }

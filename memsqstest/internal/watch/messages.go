@@ -1,0 +1,124 @@
+package watch
+
+import (
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// This file answers questions about the messages in a log.
+
+// ChangeCount returns a number that grows with each change to a message.
+func (l *Log) ChangeCount() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.changes
+}
+
+// EventsOf returns the events of the message with the given id or body.
+func (l *Log) EventsOf(message string) []memsqs.Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []memsqs.Event
+	for _, e := range l.events {
+		matches := e.id == message || e.body == message
+		if e.id == "" || !matches {
+			continue
+		}
+		if e.Event == eventExtended || e.Event == eventReleased {
+			e.Event = memsqs.EventVisibilityChanged
+		}
+		all = append(all, e.Event)
+	}
+	return all
+}
+
+// Count returns how often an event has happened to the message with the given id or body.
+func (l *Log) Count(message string, event memsqs.Event) int {
+	n := 0
+	for _, e := range l.EventsOf(message) {
+		if e == event {
+			n++
+		}
+	}
+	return n
+}
+
+// SentMessages returns the bodies and attributes of the messages that the queue has accepted.
+func (l *Log) SentMessages() []memsqs.Message {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var messages []memsqs.Message
+	for _, e := range l.events {
+		if e.Event == memsqs.EventSent {
+			messages = append(messages, memsqs.Message{Body: e.body, Attributes: e.attributes})
+		}
+	}
+	return messages
+}
+
+// onlyGroup returns the number of sent messages and their group. If they have several groups, n is 0.
+func (l *Log) onlyGroup() (n int, group string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.events {
+		if e.Event != memsqs.EventSent {
+			continue
+		}
+		if n > 0 && e.group != group {
+			return 0, ""
+		}
+		n++
+		group = e.group
+	}
+	return n, group
+}
+
+// WasVisible reports whether a message was visible at any time after since.
+func (l *Log) WasVisible(id string, since time.Duration) bool {
+	now := l.Elapsed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var due time.Duration
+	for _, e := range l.events {
+		switch {
+		case e.id != id || e.Event == eventDuplicate:
+		case e.at > since && e.at >= due:
+			return true
+		case e.Event == memsqs.EventDeleted:
+			return false
+		default:
+			due = e.due
+		}
+	}
+	return now >= due
+}
+
+// WasDeleted reports whether a message had been deleted at the given time.
+func (l *Log) WasDeleted(id string, at time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.events, func(e event) bool {
+		return e.id == id && e.Event == memsqs.EventDeleted && e.at <= at
+	})
+}
+
+// FirstLease returns when a message stopped being hidden after its first receive, and whether a
+// delete was the cause. The time can be in the future.
+func (l *Log) FirstLease(id string) (end time.Duration, deleted bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.events {
+		switch {
+		case e.id != id || e.Event == memsqs.EventSent || e.Event == eventDuplicate:
+		case end > 0 && e.at >= end:
+			return end, false
+		case e.due == 0:
+			return e.at, e.Event == memsqs.EventDeleted
+		default:
+			end = e.due
+		}
+	}
+	return end, false
+}

@@ -1,0 +1,126 @@
+package watch
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs/internal/fault"
+)
+
+// A CallSummary sums up the calls that the program has made to a queue. A call is fruitless if it
+// has achieved nothing; see [fault.Call].
+type CallSummary struct {
+	Count           int           // the number of calls that have ended
+	Received        bool          // there has been a receive
+	Asks            bool          // no message has changed between the last two receives
+	ExtensionFailed bool          // the latest change of a visibility timeout has failed on demand
+	LongestLease    time.Duration // the longest visibility timeout that a receive has set
+	LongestWait     time.Duration // the longest visibility timeout that any call has set
+
+	// These texts are empty if there was no such call.
+	Invalid string // the first call with an invalid input
+	Loop    string // a warning about the latest call that was slowed as a part of a busy loop
+	Flood   string // a warning about the latest second with floodCalls fruitless calls
+
+	lastReceive      time.Duration // when the latest receive ended
+	changesAtReceive int           // the log's ChangeCount at that time
+	lastLoop         time.Duration // when the call in Loop ended
+	lastError        string        // the error of the latest call, or of the one before a look-up
+
+	second    time.Time // the start of the current second of real time
+	fruitless int       // the number of fruitless calls in that second
+}
+
+// floodCalls returns how many fruitless calls in a second are a busy loop, even with tiny pauses.
+// The number is lower outside a bubble, where the machine limits the speed of a loop.
+func floodCalls() int {
+	if fault.InBubble() {
+		return 1000
+	}
+	return 200
+}
+
+// Called adds a call that has ended to the summary.
+func (l *Log) Called(call fault.Call) {
+	at := l.Elapsed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.calls
+	c.Count++
+	if call.Operation == "ReceiveMessage" {
+		c.received(at)
+		c.Asks = c.changesAtReceive == l.changes
+		c.changesAtReceive = l.changes
+	}
+	if strings.HasPrefix(call.Operation, "ChangeMessageVisibility") {
+		c.ExtensionFailed = call.OnDemand
+	}
+	if call.Fruitless == fault.NoChange && c.lastError != "" {
+		call.Fruitless = c.lastError // the loop has several calls, and the error explains it
+	} else {
+		c.lastError = ""
+	}
+	if call.Error != "" {
+		c.lastError = call.Operation + ": " + call.Error
+	}
+	if call.Invalid != "" && c.Invalid == "" {
+		c.Invalid = call.Operation + ": " + call.Invalid
+	}
+	if call.Fruitless != "" {
+		c.addFruitless(call, at)
+	}
+}
+
+func (c *CallSummary) received(at time.Duration) {
+	c.Received = true
+	c.lastReceive = at
+}
+
+func (c *CallSummary) addFruitless(call fault.Call, at time.Duration) {
+	if time.Since(c.second) >= time.Second {
+		c.second = time.Now()
+		c.fruitless = 0
+	}
+	c.fruitless++
+	if c.fruitless == floodCalls() {
+		c.Flood = fmt.Sprintf("the program makes %d fruitless calls within a second; the last result of %s was: %s", c.fruitless, call.Operation, call.Fruitless)
+	}
+	if call.Slowed {
+		c.Loop = fmt.Sprintf("the program calls %s in a loop without a pause; the last result was: %s", call.Operation, call.Fruitless)
+		c.lastLoop = at
+	}
+}
+
+// CallSummary returns the summary of the calls so far.
+func (l *Log) CallSummary() CallSummary {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.calls
+}
+
+// CallCount returns the number of calls that have ended.
+func (l *Log) CallCount() int { return l.CallSummary().Count }
+
+// Diagnosis returns the likely reasons why the program makes no progress with the messages.
+func (l *Log) Diagnosis() []string {
+	c := l.CallSummary()
+	now := l.Elapsed()
+	if c.Loop != "" && now-c.lastLoop <= time.Minute {
+		return []string{c.Loop}
+	}
+	var lines []string
+	stats := l.queue.Stats()
+	unattended := stats.Messages > 0 && stats.Waiting == 0
+	idle := now - c.lastReceive
+	switch {
+	case unattended && !c.Received:
+		lines = append(lines, "nobody receives: the queue has never had a receive")
+	case unattended && idle >= 5*time.Second:
+		lines = append(lines, fmt.Sprintf("nobody receives since %s, which was %s ago", Short(c.lastReceive), Short(idle)))
+	}
+	if c.lastError != "" {
+		lines = append(lines, "the last call failed: "+c.lastError)
+	}
+	return lines
+}

@@ -1,0 +1,140 @@
+package watch
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// This file prints a log.
+
+const (
+	maxRows = 200 // a table leaves out earlier events
+
+	// The first row of a message shows up to firstBody characters of its body, and later rows up to
+	// laterBody.
+	firstBody = 1000
+	laterBody = 48
+)
+
+// String returns the events as a table, followed by the current state of the queue.
+func (l *Log) String() string {
+	l.mu.Lock()
+	events := slices.Clone(l.events)
+	l.mu.Unlock()
+
+	// The sort is stable, so a timeout comes before the other events of the same time.
+	events = append(timeouts(events, l.Elapsed()), mergeExtensions(events)...)
+	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+
+	var b strings.Builder
+	fmt.Fprintf(&b, "what happened in queue %s:\n", l.queue.Config().Name)
+	if len(events) > maxRows {
+		fmt.Fprintf(&b, "  … %d earlier events\n", len(events)-maxRows)
+		events = events[len(events)-maxRows:]
+	}
+	shown := make(map[string]bool) // by message id
+	for _, e := range events {
+		limit := firstBody
+		if shown[e.id] {
+			limit = laterBody
+		}
+		shown[e.id] = true
+		row := fmt.Sprintf("%9s  %-11s  %s", Short(e.at), e.Event, e.text(limit, l.queue.FIFO()))
+		b.WriteString(strings.TrimRight(row, " ") + "\n")
+	}
+	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
+	fmt.Fprintf(&b, "%9s  now: %s", Short(l.Elapsed()), state)
+	for _, line := range l.Diagnosis() {
+		fmt.Fprintf(&b, "\n%9s  %s", "", line)
+	}
+	return b.String()
+}
+
+// text returns the last column of the table, with up to limit characters of the body.
+func (e *event) text(limit int, fifo bool) string {
+	if e.id == "" && e.repeats > 0 {
+		return fmt.Sprintf("%s (%d times)", e.detail, e.repeats+1)
+	}
+	if e.id == "" {
+		return e.detail
+	}
+	message := fmt.Sprintf("%.8s %s", e.id, Quote(e.body, limit))
+	if fifo {
+		message += " of group " + e.group
+	}
+	if e.repeats > 0 {
+		return fmt.Sprintf("%s  %d times, now %s", message, e.repeats+1, e.detail)
+	}
+	return message + "  " + e.detail
+}
+
+// timeouts returns an event for each visibility timeout that has ended by now, because a queue does
+// not report these.
+func timeouts(events []event, now time.Duration) []event {
+	var all []event
+	end := now                             // or the time of the next purge
+	next := make(map[string]time.Duration) // the time of the next event, by message id
+	for _, e := range slices.Backward(events) {
+		if e.Event == memsqs.EventPurged {
+			end = e.at
+			clear(next)
+		}
+		untouchedUntil, ok := next[e.id]
+		if !ok {
+			untouchedUntil = end
+		}
+		if e.due > 0 && e.due <= untouchedUntil {
+			all = append(all, event{Event: eventTimedOut, at: e.due, id: e.id, body: e.body, group: e.group})
+		}
+		if e.id != "" && e.Event != eventDuplicate {
+			next[e.id] = e.at
+		}
+	}
+	return all
+}
+
+// mergeExtensions merges each series of extensions of a message into its last one, because a
+// heartbeat can make thousands.
+func mergeExtensions(events []event) []event {
+	merged := slices.Clone(events)
+	latest := make(map[string]*event) // by message id
+	for i := range merged {
+		e := &merged[i]
+		previous := latest[e.id]
+		if e.Event == eventExtended && previous != nil && previous.Event == eventExtended {
+			e.repeats = previous.repeats + 1
+			*previous = event{}
+		}
+		latest[e.id] = e
+	}
+	return slices.DeleteFunc(merged, func(e event) bool { return e.Event == "" })
+}
+
+// Quote quotes a body. If the body has more than limit characters, Quote leaves out the middle.
+func Quote(body string, limit int) string {
+	runes := []rune(body)
+	if len(runes) > limit {
+		body = string(runes[:limit/2]) + "…" + string(runes[len(runes)-limit/2:])
+	}
+	if strings.Contains(body, `"`) {
+		return fmt.Sprintf("%#q", body)
+	}
+	return fmt.Sprintf("%q", body)
+}
+
+// Short formats a duration in whole milliseconds, without trailing zero units: "1h", not "1h0m0s".
+func Short(d time.Duration) string {
+	s := d.Round(time.Millisecond).String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}

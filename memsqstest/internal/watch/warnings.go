@@ -1,0 +1,126 @@
+package watch
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/memsqs/memsqs/internal/rule"
+)
+
+// IgnoredFailures is the warning for a Lambda handler whose partial batch response has no effect.
+const IgnoredFailures = "the Lambda handler reports failed messages, but ReportBatchItemFailures is off, so AWS deletes them; switch it on in the event source mapping"
+
+// Warnings returns the warnings that memsqstest.Queue.CheckWarnings reports. The argument describes
+// the program's busy loop, or is empty.
+func (q *Queue) Warnings(loop string) []string {
+	late, overlap := q.leases.warnings()
+	all := []string{late, overlap, cmp.Or(q.polls.warning(), loop)}
+	all = append(all, q.SlipWarnings()...)
+	all = append(all, q.groupWarning())
+	for _, operation := range q.Plan.Unused() {
+		all = append(all, fmt.Sprintf("the test makes more calls of %s fail than there were; does the program use another operation?",
+			cmp.Or(operation, "any operation")))
+	}
+	all = append(all, q.retentionWarning())
+	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
+}
+
+// groupWarning returns a warning if a FIFO queue has had many messages, all of one group.
+func (q *Queue) groupWarning() string {
+	n, group := q.Log.onlyGroup()
+	if n < 10 || !q.FIFO() {
+		return ""
+	}
+	return fmt.Sprintf("all %d messages have the message group %q, so only one of them can be handled at a time; use a group for each customer, order or account", n, group)
+}
+
+// retentionWarning returns a warning if dead letters can expire as soon as they arrive.
+func (q *Queue) retentionWarning() string {
+	cfg := q.Config()
+	if cfg.DeadLetterQueue == nil || q.FIFO() { // a FIFO message starts a new retention when it moves
+		return ""
+	}
+	retention := cfg.DeadLetterQueue.Config().Retention
+	if retention >= cfg.Retention {
+		return ""
+	}
+	return fmt.Sprintf("the dead-letter queue keeps messages for %s, and queue %s for %s; both count from the send, so dead letters are gone too soon",
+		Short(retention), cfg.Name, Short(cfg.Retention))
+}
+
+// slips are the warnings about clear mistakes that the queue accepts. A test prints them even if it
+// does not call CheckWarnings.
+type slips struct {
+	mu       sync.Mutex // guards warnings
+	warnings []string
+}
+
+// Warn adds a warning to the log, and to the result of [Queue.SlipWarnings].
+func (q *Queue) Warn(warning string) {
+	q.Log.Note("%s", warning)
+	q.slips.mu.Lock()
+	defer q.slips.mu.Unlock()
+	if !slices.Contains(q.slips.warnings, warning) {
+		q.slips.warnings = append(q.slips.warnings, warning)
+	}
+}
+
+// SlipWarnings returns each warning of [Queue.Warn] once.
+func (q *Queue) SlipWarnings() []string {
+	q.slips.mu.Lock()
+	defer q.slips.mu.Unlock()
+	return slices.Clone(q.slips.warnings)
+}
+
+// checkUnit warns of a duration that was probably meant as a number of seconds.
+func (q *Queue) checkUnit(what string, d time.Duration) {
+	if d > 0 && d <= rule.MaxVisibilityTimeout/time.Second {
+		q.Warn(fmt.Sprintf("%s is %d nanoseconds; write %[2]d * time.Second", what, d))
+	}
+}
+
+// pollLoop is the number of short polls in a row that are a loop, if one long poll could have
+// replaced them.
+const pollLoop = 20
+
+// shortPolls counts the receives in a row that had no messages and no wait time.
+type shortPolls struct {
+	mu     sync.Mutex // guards the fields below
+	count  int
+	first  time.Time
+	looped bool // the count has once reached pollLoop in time
+}
+
+func (p *shortPolls) add(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.count == 0 {
+		p.first = now
+	}
+	p.count++
+	if p.count == pollLoop && now.Sub(p.first) < rule.MaxWaitTime {
+		p.looped = true
+	}
+}
+
+func (p *shortPolls) reset() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.count = 0
+}
+
+// warning returns a warning if there has been a loop.
+func (p *shortPolls) warning() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.looped {
+		return ""
+	}
+	return fmt.Sprintf("%d receives in a row had no messages and no wait time; each call costs money on SQS, so let receives wait for 20 seconds", pollLoop)
+}
+
+// PollsInLoop reports whether the program has received in a loop without a wait time.
+func (q *Queue) PollsInLoop() bool { return q.polls.warning() != "" }

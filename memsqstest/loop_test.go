@@ -1,0 +1,137 @@
+package memsqstest_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/sqshttp"
+)
+
+// get makes a call in the Query protocol, and returns the answer or the error.
+func get(ctx context.Context, client *http.Client, url string) string {
+	r, err := http.NewRequestWithContext(ctx, "GET", url, nil)
+	if err != nil {
+		return err.Error()
+	}
+	resp, err := client.Do(r)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return string(body)
+}
+
+func TestBusyLoops(t *testing.T) {
+	outage := func(q *memsqstest.Queue) { q.Fail(-1, "", memsqstest.Code("ServiceUnavailable")) }
+	for name, tt := range map[string]struct {
+		calls, warning string
+		setUp          func(*memsqstest.Queue)
+	}{
+		"outage":       {"queue?Action=ReceiveMessage", "ServiceUnavailable", outage},
+		"sends":        {"queue?Action=SendMessage&MessageBody=a", "ServiceUnavailable", outage},
+		"wrong name":   {"other?Action=ReceiveMessage", "NonExistentQueue", nil},
+		"invalid call": {"queue?Action=ReceiveMessage&WaitTimeSeconds=30", "WaitTimeSeconds", nil},
+		"wrong handle": {"queue?Action=DeleteMessage&ReceiptHandle=a", "receipt handle is invalid", nil},
+		"short polls":  {"queue?Action=ReceiveMessage", "no wait time", nil},
+		"counting":     {"queue?Action=GetQueueAttributes", "the same answer again", nil},
+		"no topic":     {"?Action=Publish&Message=a&TopicArn=arn:aws:sns:us-east-1:000000000000:a", "NotFound", nil},
+		"two calls":    {"?Action=GetQueueUrl&QueueName=queue queue?Action=ReceiveMessage", "ServiceUnavailable", outage},
+		"same message": {"queue?Action=ReceiveMessage&VisibilityTimeout=0", "come back again", func(q *memsqstest.Queue) { q.Put("a") }},
+		"latency": {"queue?Action=ReceiveMessage", "ServiceUnavailable", func(q *memsqstest.Queue) {
+			q.Fail(-1, "", memsqstest.Slow(5*time.Millisecond))
+			outage(q)
+		}},
+	} {
+		if testing.Short() && name != "two calls" && name != "wrong name" {
+			continue
+		}
+		t.Run(name, inBubble(func(t *testing.T) {
+			var turns atomic.Int64
+			output := failure(t, func(t testing.TB) {
+				q := memsqstest.NewQueue(t, memsqs.Config{})
+				if tt.setUp != nil {
+					tt.setUp(q)
+				}
+				client := memsqstest.HTTPClient(t, q)
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				for range 3 {
+					go func() {
+						for ctx.Err() == nil && turns.Add(1) < 3000 {
+							for call := range strings.FieldsSeq(tt.calls) {
+								get(ctx, client, "http://localhost/"+call)
+							}
+						}
+					}()
+				}
+				time.Sleep(time.Hour)
+				q.CheckWarnings()
+			})
+			require.Less(t, turns.Load(), int64(3000))
+			warning, _, _ := strings.Cut(output, "\n")
+			require.Contains(t, warning, tt.warning)
+		}))
+	}
+}
+
+func TestSlowedLoopIsNotLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{VisibilityTimeout: new(12 * time.Hour)})
+		client := memsqstest.HTTPClient(t)
+		go func() {
+			for t.Context().Err() == nil {
+				get(t.Context(), client, "http://localhost/queue?Action=ReceiveMessage")
+			}
+		}()
+		q.Put("after the queue is there")
+		time.Sleep(time.Hour)
+		require.NoError(t, client.Transport.(*sqshttp.Server).Add(q))
+		q.Wait(time.Nanosecond, "after the queue is there", memsqs.EventReceived)
+
+		time.Sleep(time.Hour)
+		q.Put("after empty receives")
+		q.Wait(time.Nanosecond, "after empty receives", memsqs.EventReceived)
+
+		repair := q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
+		time.Sleep(time.Hour)
+		q.Put("after an outage")
+		repair()
+		q.Wait(time.Nanosecond, "after an outage", memsqs.EventReceived)
+	})
+}
+
+func TestCarefulProgramsAreNotSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		client, start := memsqstest.HTTPClient(t, q), time.Now()
+		for range 2100 { // asks for the URL before each send
+			get(t.Context(), client, "http://localhost/?Action=GetQueueUrl&QueueName=queue")
+			get(t.Context(), client, "http://localhost/queue?Action=SendMessage&MessageBody=a")
+		}
+		q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
+		var pollers sync.WaitGroup
+		for range 100 {
+			pollers.Go(func() {
+				for range 30 {
+					get(t.Context(), client, "http://localhost/queue?Action=ReceiveMessage")
+					time.Sleep(time.Microsecond)
+				}
+			})
+		}
+		pollers.Wait()
+		require.Equal(t, 30*time.Microsecond, time.Since(start))
+		q.CheckWarnings()
+	})
+}
