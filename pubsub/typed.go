@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strings"
 
@@ -26,6 +27,10 @@ type Kind[T any] string
 // Message returns a message of this kind, with v as its body. [Kind.Send] creates and sends it in
 // one call. Message fails if package encoding/json cannot encode v.
 //
+// Only exported fields are encoded. If all data of v is in unexported fields, Message logs a warning
+// with [slog.Default], and returns the message without that data. To omit a field on purpose, give
+// it the tag `json:"-"`.
+//
 // With ContentBasedDeduplication, equal values are duplicates only if they have the same kind.
 func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
 	var body strings.Builder
@@ -37,6 +42,10 @@ func (k Kind[T]) Message(v T) (memsqs.SendInput, error) {
 	in := memsqs.SendInput{
 		Body:       strings.TrimSuffix(body.String(), "\n"),
 		Attributes: make(map[string]memsqs.Attribute),
+	}
+	if field := lostField(&v, in.Body); field != "" {
+		slog.Warn("pubsub: the job loses all its data, because encoding/json skips unexported fields; export them",
+			"kind", string(k), "type", fmt.Sprintf("%T", v), "field", field)
 	}
 	// JSON allows these two characters, but a body does not (rule 2.5).
 	in.Body = strings.ReplaceAll(in.Body, "\ufffe", `\ufffe`)

@@ -1,0 +1,92 @@
+package pubsub
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+)
+
+// lostField returns the name of an unexported field in v that has data, if body, the JSON of v, has
+// no data at all. Otherwise it returns "". An ordinary job needs no reflection.
+func lostField(v any, body string) string {
+	if hasScalar(body) || !strings.Contains(body, "{}") {
+		return ""
+	}
+	search := fieldSearch{left: 1000}
+	return search.in(reflect.ValueOf(v))
+}
+
+// hasScalar reports whether valid, compact JSON has a string, a number or a boolean as a value. It
+// stops at the first one.
+func hasScalar(body string) bool {
+	for i := 0; i < len(body); i++ {
+		switch body[i] {
+		case '{', '}', '[', ']', ',':
+		case 'n':
+			i += len("ull")
+		case '"':
+			for i++; body[i] != '"'; i++ {
+				if body[i] == '\\' {
+					i++
+				}
+			}
+			i++
+			isKey := i < len(body) && body[i] == ':'
+			if !isKey {
+				return true
+			}
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+// A fieldSearch looks for data that package encoding/json skips because its field is unexported.
+type fieldSearch struct {
+	// left is how many more values the search visits. It can meet a cycle that the encoder has not
+	// followed, such as a struct that embeds a pointer to itself.
+	left int
+}
+
+// in returns the name of such a field in v, or "".
+func (s *fieldSearch) in(v reflect.Value) (field string) {
+	s.left--
+	if s.left < 0 || !v.IsValid() || encodesItself(v) {
+		return ""
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return s.in(v.Elem())
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && field == "" && s.left > 0; i++ {
+			field = s.in(v.Index(i))
+		}
+	case reflect.Map:
+		for entries := v.MapRange(); field == "" && s.left > 0 && entries.Next(); {
+			field = s.in(entries.Value())
+		}
+	case reflect.Struct:
+		for i := 0; i < v.NumField() && field == ""; i++ {
+			field = s.inField(v.Type().Field(i), v.Field(i))
+		}
+	}
+	return field
+}
+
+func (s *fieldSearch) inField(f reflect.StructField, v reflect.Value) string {
+	embedsStruct := f.Anonymous && reflect.Indirect(v).Kind() == reflect.Struct
+	switch {
+	case f.Tag.Get("json") == "-" || v.IsZero():
+		return ""
+	case f.IsExported() || embedsStruct:
+		return s.in(v)
+	}
+	return f.Name
+}
+
+// encodesItself reports whether package encoding/json calls a method MarshalJSON for v.
+func encodesItself(v reflect.Value) bool {
+	marshaler := reflect.TypeFor[json.Marshaler]()
+	return v.Type().Implements(marshaler) || v.CanAddr() && v.Addr().Type().Implements(marshaler)
+}
