@@ -128,7 +128,8 @@ type Consumer struct {
 	Hooks Hooks
 
 	// Logger logs failed handlers, dead letters, lost messages and errors of the queue, but never a
-	// body. It also warns of handlers that run far longer than others, or that hold up a stop.
+	// body. It also warns of handlers that run far longer than others, or that hold up a stop, and
+	// once of a duration that has probably lost its unit, such as a HandlerTimeout of 30.
 	// Nil means slog.Default().
 	Logger *slog.Logger
 
@@ -170,9 +171,11 @@ func (c *Consumer) Pause(d time.Duration) {
 }
 
 // Resume ends a pause. Otherwise it does nothing.
-func (c *Consumer) Resume() { c.monitor.update(func(instant) { c.throttle.pausedUntil = 0 }) }
+func (c *Consumer) Resume() {
+	c.monitor.update(func(now instant) { c.throttle.pausedUntil = min(c.throttle.pausedUntil, now) })
+}
 
-// check refuses fields that are out of range.
+// check refuses fields that are out of range, and warns of those that are probably a mistake.
 func (c *Consumer) check(ctx context.Context) error {
 	bad := memsqs.ErrInvalidParameterValue
 	switch least := max(c.VisibilityTimeout, time.Second); {
@@ -189,7 +192,8 @@ func (c *Consumer) check(ctx context.Context) error {
 	case c.Rate.Messages < 0 || c.Rate.Per < 0:
 		return refuse(bad, "Rate is %+v; both fields must be positive, or 0", c.Rate)
 	case c.VisibilityTimeout != 0 && c.VisibilityTimeout < time.Second || c.VisibilityTimeout > maxVisibility:
-		return refuse(bad, "VisibilityTimeout is %v; it must be 1s to %v, or 0 for 30s", c.VisibilityTimeout, maxVisibility)
+		return refuse(bad, "VisibilityTimeout is %v; it must be 1s to %v, or 0 for 30s%s",
+			c.VisibilityTimeout, maxVisibility, unitAdvice(c.VisibilityTimeout, leastTimeout))
 	case c.HandlerTimeout < 0:
 		return refuse(bad, "HandlerTimeout is %v; it must be positive, or 0 for no limit", c.HandlerTimeout)
 	case c.MaxReceiveCount < 0:
@@ -203,8 +207,10 @@ func (c *Consumer) check(ctx context.Context) error {
 	case c.WaitTime < 0 || c.WaitTime > maxWaitTime:
 		return refuse(bad, "WaitTime is %v; it must be 0 to %v", c.WaitTime, maxWaitTime)
 	case c.MaxVisibility != 0 && c.MaxVisibility < least || c.MaxVisibility > maxVisibility:
-		return refuse(bad, "MaxVisibility is %v; it must be %v to %v, or 0 for the most", c.MaxVisibility, least, maxVisibility)
+		return refuse(bad, "MaxVisibility is %v; it must be %v to %v, or 0 for the most%s",
+			c.MaxVisibility, least, maxVisibility, unitAdvice(c.MaxVisibility, leastTimeout))
 	}
+	c.warnOfUnits(ctx)
 	return nil
 }
 

@@ -436,3 +436,38 @@ func TestStoredNumberThatASendRefusesBecomesADeadLetter(t *testing.T) {
 		}
 	})
 }
+
+func TestWarningOfAShortRetentionKnowsForever(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, tt := range []struct {
+		own, dead time.Duration
+		cure      string // empty for no warning
+	}{
+		{day, day, "give it a longer retention"},
+		{day, memsqs.Forever, ""},
+		{memsqs.Forever, memsqs.Forever, ""},
+		{memsqs.Forever, 14 * day, "use one with the Retention memsqs.Forever"},
+	} {
+		for _, copies := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				q, logs := newQueue(t, memsqs.Config{Retention: tt.own}), new(logbook)
+				var dead memsqs.AnyQueue = newQueue(t, memsqs.Config{Retention: tt.dead})
+				if copies {
+					dead = newFIFOQueue(t, memsqs.Config{Retention: tt.dead})
+				}
+				send(t, q, "a")
+				runFor(t, &pubsub.Consumer{
+					Queue: q, DeadLetterQueue: dead, Logger: logs.logger(),
+					Handler: newJournal().failing(1, pubsub.Permanent(errThrottled)),
+				}, time.Second)
+				warnings := logs.with("keeps messages no longer")
+				if tt.cure == "" || copies && tt.own == tt.dead { // a copy starts its retention anew
+					require.Empty(t, warnings, "%+v", tt)
+					return
+				}
+				require.Len(t, warnings, 1, "%+v", tt)
+				require.Contains(t, warnings[0], tt.cure)
+			})
+		}
+	}
+}

@@ -92,7 +92,7 @@ type outlook struct {
 	last      bool           // this attempt is the last one
 	expires   instant        // the end of its retention; zero if that is not known
 	target    *target        // the dead-letter queue, or nil
-	noTarget  targetProblem  // why target is nil
+	noTarget  *targetProblem // why target is nil
 	origin    *memsqs.Origin // lets a queue in process move the message, or nil
 }
 

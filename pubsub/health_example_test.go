@@ -6,6 +6,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
@@ -13,6 +14,8 @@ import (
 
 // A readiness probe reports whether the Consumer runs and reaches its queue. Do not use it as a
 // liveness probe: a restart does not repair a queue, and the Consumer tries again by itself.
+//
+// An empty queue first answers after the WaitTime, so a start can take 20 seconds to become ready.
 func ExampleConsumer_Health() {
 	queue, err := memsqs.NewQueue(memsqs.Config{Name: "jobs"})
 	if err != nil {
@@ -31,6 +34,8 @@ func ExampleConsumer_Health() {
 			http.Error(w, "the queue fails", http.StatusServiceUnavailable)
 		case !h.Running:
 			http.Error(w, "the consumer does not run", http.StatusServiceUnavailable)
+		case h.LastAnswer.IsZero():
+			http.Error(w, "the queue has not answered yet", http.StatusServiceUnavailable)
 		default:
 			fmt.Fprintln(w, "ready")
 		}
@@ -46,6 +51,11 @@ func ExampleConsumer_Health() {
 	ctx, stop := context.WithCancel(context.Background())
 	stopped := make(chan error)
 	go func() { stopped <- consumer.Run(ctx) }()
+	for !consumer.Health().Running {
+		time.Sleep(time.Millisecond)
+	}
+	probe()
+
 	if _, err := queue.Send(ctx, memsqs.SendInput{Body: "job"}); err != nil {
 		log.Fatal(err)
 	}
@@ -58,5 +68,6 @@ func ExampleConsumer_Health() {
 	}
 	// Output:
 	// 503 the consumer does not run
+	// 503 the queue has not answered yet
 	// 200 ready
 }

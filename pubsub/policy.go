@@ -20,6 +20,7 @@ type policy struct {
 	warned   *warnings
 
 	running int // goroutines that may be asking a queue
+	refusal refusal
 }
 
 // policyMemory is how old the settings of a queue can be when they decide about a message. An
@@ -52,8 +53,10 @@ func (p *policy) start(ask, apply func()) {
 	})
 }
 
+const longestDefaultBackoff = 5 * time.Minute
+
 var (
-	defaultBackoff = Exponential(time.Second, 5*time.Minute)
+	defaultBackoff = Exponential(time.Second, longestDefaultBackoff)
 	errRetention   = errors.New("pubsub: the message would expire before its next attempt")
 )
 
@@ -71,8 +74,10 @@ func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.
 		}
 	case asked.after != nil:
 		f.after = *asked.after
+		p.warned.warnOfUnit(r, "the time of RetryAfter", f.after, leastInterval)
 	case p.backoff != nil:
 		f.after = p.backoff(m.ReceiveCount)
+		p.warned.warnOfUnit(r, "the result of Backoff", f.after, leastInterval)
 	default:
 		f.after = defaultBackoff(m.ReceiveCount)
 		f.hasty = o.last && o.attempts > 1 && !asked.permanent
@@ -93,10 +98,14 @@ func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.
 	case o.target != nil:
 		f.target = o.target
 	case expires:
+		cure := "set a longer retention or a shorter backoff, or " + o.noTarget.cure
+		if asked.permanent { // more attempts would not help
+			cure = o.noTarget.cure
+		}
 		r.log(slog.LevelError, "the message will expire before its next attempt, and "+o.noTarget.what, m, "error", f.err,
-			"backoff", f.after, "expires_in", o.expires.sub(f.at), "cure", "set a longer retention or a shorter backoff, or "+o.noTarget.cure)
-	case asked.permanent:
-		r.log(slog.LevelWarn, o.noTarget.what+" for a Permanent error", m, "cure", o.noTarget.cure)
+			"backoff", f.after, "expires_in", o.expires.sub(f.at), "cure", cure)
+	case asked.permanent && p.warned.noTarget.Swap(o.noTarget) != o.noTarget:
+		r.log(slog.LevelWarn, o.noTarget.what+" for a Permanent error, so such messages are tried again", m, "cure", o.noTarget.cure)
 	}
 }
 
@@ -104,15 +113,15 @@ func (p *policy) decide(m *memsqs.Message, f *failure, o *outlook, longest time.
 type targetProblem struct{ what, cure string }
 
 var (
-	noDeadLetterQueue = targetProblem{
+	noDeadLetterQueue = &targetProblem{
 		what: "there is no dead-letter queue",
-		cure: "give the queue or the Consumer a DeadLetterQueue",
+		cure: "give the queue or the Consumer a DeadLetterQueue; to drop such messages, give the Consumer pubsub.Discard",
 	}
-	policyUnknown = targetProblem{
+	policyUnknown = &targetProblem{
 		what: "the Consumer knows of no dead-letter queue",
-		cure: "let it read the queue's settings (sqs:GetQueueAttributes, and Unwrap in wrappers), or set its DeadLetterQueue",
+		cure: "let it read the queue's settings (sqs:GetQueueAttributes, and Unwrap in wrappers), or set its DeadLetterQueue to a queue or to pubsub.Discard",
 	}
-	policyOutOfReach = targetProblem{
+	policyOutOfReach = &targetProblem{
 		what: "a wrapper keeps the Consumer from using the queue's dead-letter queue",
 		cure: "set the Consumer's DeadLetterQueue; until then, the queue moves a message after its last receive",
 	}

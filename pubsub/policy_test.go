@@ -148,3 +148,21 @@ func TestLongestBackoffAllowsForTheWaitOfADistantPoll(t *testing.T) {
 		})
 	}
 }
+
+func TestAdviceForAPermanentErrorComesOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, logs := newQueue(t, memsqs.Config{Retention: time.Hour}), new(logbook)
+		send(t, q, "a", "aa")
+		c := &pubsub.Consumer{
+			Queue: q, Logger: logs.logger(), Backoff: pubsub.Constant(7 * time.Minute),
+			Handler: newJournal().failing(99, pubsub.Permanent(errThrottled)),
+		}
+		runFor(t, c, 30*time.Minute)
+		runFor(t, c, 29*time.Minute)
+		require.Len(t, logs.with("handler failed"), 2*9)
+		require.Len(t, logs.with("for a Permanent error"), 1)
+		require.Len(t, logs.with("will expire"), 2)
+		require.Len(t, logs.with("pubsub.Discard"), 1+2)
+		require.Empty(t, logs.with("longer retention"), "more attempts would not help")
+	})
+}

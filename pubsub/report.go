@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,4 +81,9 @@ func (r *reporter) log(level slog.Level, what string, m *memsqs.Message, args ..
 }
 
 // warnings says what a Consumer has warned of.
-type warnings struct{ retention, backoff, denied, cutPolls atomic.Bool }
+type warnings struct {
+	retention, backoff, denied, cutPolls atomic.Bool
+
+	noTarget atomic.Pointer[targetProblem] // the latest reason why a Permanent error had no effect
+	units    sync.Map                      // has the names of durations that were too short
+}
