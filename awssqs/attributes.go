@@ -38,7 +38,7 @@ func (q *Queue) Stats(ctx context.Context) (memsqs.Stats, error) {
 }
 
 // Retention returns how long the queue keeps a message. A pubsub.Consumer uses it to notice that a
-// message would expire before its next attempt.
+// message would expire before its next attempt. It is zero if the server has no such limit.
 func (q *Queue) Retention(ctx context.Context) (time.Duration, error) {
 	s, err := q.readSettings(ctx)
 	if _, limited := ctx.Deadline(); limited && err == nil {
@@ -48,7 +48,8 @@ func (q *Queue) Retention(ctx context.Context) (time.Duration, error) {
 }
 
 // Settings returns the limits and the redrive policy of the queue. Its DeadLetterQueue is a *Queue
-// with the same client.
+// with the same client. On a server whose queue URLs have an unknown form, such as Yandex Message
+// Queue, DeadLetterQueue is nil even if MaxReceiveCount is set.
 //
 // If it directly follows Retention, with the same ctx that has a deadline, it makes no request of
 // its own.
@@ -77,17 +78,23 @@ func (q *Queue) readSettings(ctx context.Context) (pubsub.Settings, error) {
 		maxSize   = types.QueueAttributeNameMaximumMessageSize
 		redrive   = types.QueueAttributeNameRedrivePolicy
 	)
-	a := q.attributes(ctx, retention, maxSize, redrive)
-	s := pubsub.Settings{Retention: time.Duration(a.number(retention)) * time.Second}
+	a := q.optionalAttributes(ctx, retention, maxSize, redrive)
+	var s pubsub.Settings
+	if a.has(retention) { // ElasticMQ has neither limit
+		s.Retention = time.Duration(a.number(retention)) * time.Second
+	}
 	if a.has(maxSize) {
 		s.MaxMessageSize = a.number(maxSize)
 	}
 	if a.has(redrive) {
-		name, receives, ok := parseRedrivePolicy(a.text(redrive))
+		arn, receives, ok := parseRedrivePolicy(a.text(redrive))
 		if !ok {
 			a.refuse(redrive)
-		} else if name != "" {
-			s.DeadLetterQueue, s.MaxReceiveCount = q.sibling(name), receives
+		} else if arn != "" {
+			s.MaxReceiveCount = receives
+			if q.knowsURLOf(arn) {
+				s.DeadLetterQueue = q.sibling(nameIn(arn))
+			}
 		}
 	}
 	if a.err != nil {
@@ -96,8 +103,8 @@ func (q *Queue) readSettings(ctx context.Context) (pubsub.Settings, error) {
 	return s, nil
 }
 
-// parseRedrivePolicy returns no name for an empty policy.
-func parseRedrivePolicy(text string) (deadLetterQueue string, maxReceiveCount int, ok bool) {
+// parseRedrivePolicy returns no ARN for an empty policy.
+func parseRedrivePolicy(text string) (deadLetterARN string, maxReceiveCount int, ok bool) {
 	var policy struct {
 		ARN             string      `json:"deadLetterTargetArn"`
 		MaxReceiveCount json.Number // with or without quotes
@@ -108,10 +115,12 @@ func parseRedrivePolicy(text string) (deadLetterQueue string, maxReceiveCount in
 	if policy.ARN == "" && policy.MaxReceiveCount == "" {
 		return "", 0, true
 	}
-	name := policy.ARN[strings.LastIndexByte(policy.ARN, ':')+1:]
 	count, err := strconv.Atoi(policy.MaxReceiveCount.String())
-	return name, count, name != "" && err == nil && count > 0
+	return policy.ARN, count, nameIn(policy.ARN) != "" && err == nil && count > 0
 }
+
+// nameIn returns the name of the queue with the given ARN.
+func nameIn(arn string) string { return arn[strings.LastIndexByte(arn, ':')+1:] }
 
 // sibling returns a queue in the same account and region, as a dead-letter queue and its sources are.
 func (q *Queue) sibling(name string) *Queue {
@@ -137,8 +146,8 @@ func (q *Queue) contentID(ctx context.Context, content string) (string, error) {
 	h := q.hashing.Load()
 	if h == nil || time.Now().After(h.staleAt) {
 		const name = types.QueueAttributeNameContentBasedDeduplication
-		a := q.attributes(ctx, name)
-		h = &hashing{a.text(name) == "true", time.Now().Add(time.Minute)}
+		a := q.optionalAttributes(ctx, name) // GoAws does not have it
+		h = &hashing{a.has(name) && a.text(name) == "true", time.Now().Add(time.Minute)}
 		if !isFinal(a.err) {
 			return "", a.err
 		}
@@ -156,17 +165,29 @@ func (q *Queue) contentID(ctx context.Context, content string) (string, error) {
 
 // attributes are some attributes of a queue. Read them first, and check err then.
 type attributes struct {
-	q      *Queue
-	values map[string]string
-	err    error // of the request, or for the first value that was missing or malformed
+	q       *Queue
+	values  map[string]string
+	stubbed bool  // the client's middleware has answered, so any value can be missing
+	err     error // of the request, or for the first value that was missing or malformed
 }
 
 func (q *Queue) attributes(ctx context.Context, names ...types.QueueAttributeName) *attributes {
-	out, err := ask(ctx, q, q.client.GetQueueAttributes, &sqs.GetQueueAttributesInput{QueueUrl: &q.url, AttributeNames: names})
+	out, stubbed, err := ask(ctx, q, q.client.GetQueueAttributes, &sqs.GetQueueAttributesInput{QueueUrl: &q.url, AttributeNames: names})
 	if err != nil {
 		return &attributes{q: q, err: err}
 	}
-	return &attributes{q: q, values: out.Attributes}
+	return &attributes{q: q, values: out.Attributes, stubbed: stubbed}
+}
+
+// optionalAttributes returns attributes that a server may not have. It also asks for one that all
+// servers have, to tell an answer without the others from a reply that confirms nothing.
+func (q *Queue) optionalAttributes(ctx context.Context, names ...types.QueueAttributeName) *attributes {
+	const universal = types.QueueAttributeNameVisibilityTimeout
+	a := q.attributes(ctx, append(names, universal)...)
+	if len(a.values) == 0 {
+		a.refuse(names[0])
+	}
+	return a
 }
 
 func (a *attributes) has(name types.QueueAttributeName) bool { return a.values[string(name)] != "" }
@@ -187,7 +208,7 @@ func (a *attributes) number(name types.QueueAttributeName) int {
 }
 
 func (a *attributes) refuse(name types.QueueAttributeName) {
-	if a.err == nil {
+	if a.err == nil && !a.stubbed {
 		a.err = a.q.unconfirmed("its attribute %s is %.200q", name, a.values[string(name)])
 	}
 }

@@ -106,8 +106,8 @@ func (t *moveTask) start(ctx context.Context) error {
 		}
 	}
 	// A retry of the SDK could start a second task.
-	out, err := ask(ctx, t.q, t.q.client.StartMessageMoveTask, &t.in, func(o *sqs.Options) { o.Retryer = aws.NopRetryer{} })
-	if err == nil && aws.ToString(out.TaskHandle) == "" {
+	out, stubbed, err := ask(ctx, t.q, t.q.client.StartMessageMoveTask, &t.in, func(o *sqs.Options) { o.Retryer = aws.NopRetryer{} })
+	if err == nil && aws.ToString(out.TaskHandle) == "" && !stubbed {
 		err = t.q.unconfirmed("it has no TaskHandle")
 	}
 	if err != nil {
@@ -125,6 +125,9 @@ func (t *moveTask) wait(ctx context.Context) error {
 	for {
 		if err := persist(ctx, t.update); err != nil {
 			return err
+		}
+		if t.handle == nil && t.status == "" { // only a stub starts a task without a handle
+			return nil
 		}
 		if time.Since(t.seen) > maxOutage {
 			return t.q.unconfirmed("SQS has not listed the task of the redrive for %v", maxOutage)
@@ -208,7 +211,7 @@ func (t *moveTask) stop(ctx context.Context) error {
 	if t.handle == nil {
 		return nil
 	}
-	out, err := ask(ctx, t.q, t.q.client.CancelMessageMoveTask, &sqs.CancelMessageMoveTaskInput{TaskHandle: t.handle})
+	out, _, err := ask(ctx, t.q, t.q.client.CancelMessageMoveTask, &sqs.CancelMessageMoveTaskInput{TaskHandle: t.handle})
 	if err == nil {
 		t.moved = max(t.moved, int(out.ApproximateNumberOfMessagesMoved))
 	} else if t.update(ctx) == nil && t.handle == nil {
@@ -256,7 +259,7 @@ func (t *moveTask) read(task taskEntry) error {
 
 // list returns the latest tasks of the queue, newest first.
 func (t *moveTask) list(ctx context.Context) ([]taskEntry, error) {
-	out, err := ask(ctx, t.q, t.q.client.ListMessageMoveTasks, &sqs.ListMessageMoveTasksInput{SourceArn: t.in.SourceArn, MaxResults: aws.Int32(maxTasks)})
+	out, _, err := ask(ctx, t.q, t.q.client.ListMessageMoveTasks, &sqs.ListMessageMoveTasksInput{SourceArn: t.in.SourceArn, MaxResults: aws.Int32(maxTasks)})
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,9 @@ import (
 //   - A refusal needs an error code, or status 413 for a send.
 //
 // Any other reply gives an unconfirmedError.
+//
+// These rules are for replies over HTTP. If the client's middleware answers a call itself, it is a
+// stub in a test. Its output can be empty, and everything that it does not fail has succeeded.
 
 // An unconfirmedError is for a reply that confirms neither a success nor a refusal. As after a
 // lost reply, the call may have taken effect.
@@ -58,11 +61,11 @@ func (q *Queue) unconfirmed(format string, args ...any) error {
 // An operation is a method of a [*sqs.Client].
 type operation[In, Out any] = func(context.Context, *In, ...func(*sqs.Options)) (*Out, error)
 
-// ask calls an operation that has a result.
-func ask[In, Out any](ctx context.Context, q *Queue, op operation[In, Out], in *In, options ...func(*sqs.Options)) (*Out, error) {
+// ask calls an operation that has a result. stubbed is true if the client's middleware has answered.
+func ask[In, Out any](ctx context.Context, q *Queue, op operation[In, Out], in *In, options ...func(*sqs.Options)) (out *Out, stubbed bool, err error) {
 	var r reply
-	out, err := op(ctx, in, append(options, r.record)...)
-	return out, q.judge(&r, r.isObject(), err)
+	out, err = op(ctx, in, append(options, r.record)...)
+	return out, !r.requested, q.judge(&r, r.isObject(), err)
 }
 
 // tell calls an operation that has no result.
@@ -96,8 +99,9 @@ func lacksCode(err error) bool {
 
 // A reply is the HTTP response to the latest attempt of a call.
 type reply struct {
-	status int
-	start  []byte // of the body, without white space around it
+	requested bool // the call has reached the HTTP client
+	status    int
+	start     []byte // of the body, without white space around it
 }
 
 // maxStart is how much of a body an error quotes.
@@ -121,7 +125,7 @@ func (r *reply) record(o *sqs.Options) {
 }
 
 func (r *reply) peek(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (middleware.DeserializeOutput, middleware.Metadata, error) {
-	*r = reply{}
+	*r = reply{requested: true}
 	out, metadata, err := next.HandleDeserialize(ctx, in)
 	response, ok := out.RawResponse.(*smithyhttp.Response)
 	if err != nil || !ok || response.Body == nil {
@@ -129,12 +133,15 @@ func (r *reply) peek(ctx context.Context, in middleware.DeserializeInput, next m
 	}
 	body := bufio.NewReaderSize(response.Body, maxStart)
 	start, _ := body.Peek(maxStart) // if the body breaks off, the bytes so far count
-	*r = reply{response.StatusCode, bytes.Clone(bytes.TrimSpace(start))}
-	response.Body = struct {
-		io.Reader
-		io.Closer
-	}{body, response.Body}
+	r.status = response.StatusCode
+	r.start = bytes.Clone(bytes.TrimSpace(start))
+	response.Body = readCloser{body, response.Body}
 	return out, metadata, nil
+}
+
+type readCloser struct {
+	io.Reader
+	io.Closer
 }
 
 // dropEntriesWithoutID is an option of SendMessageBatch. The SDK panics if it checks the checksum of
@@ -157,21 +164,21 @@ func entryID(index int) string { return strconv.Itoa(index) }
 
 // batchError returns the error of a batch of n entries, or nil if the reply confirms all of them. It
 // ignores ids that the request did not have.
-func (q *Queue) batchError(n int, succeeded map[string]bool, failed []types.BatchResultErrorEntry) error {
+func (q *Queue) batchError(n int, succeeded map[string]bool, failed []types.BatchResultErrorEntry, stubbed bool) error {
 	errs := make(map[int]error)
 	answered := false
 	for i := range n {
 		id := entryID(i)
 		at := slices.IndexFunc(failed, func(e types.BatchResultErrorEntry) bool { return aws.ToString(e.Id) == id })
 		switch {
-		case at < 0 && !succeeded[id]:
+		case at < 0 && !succeeded[id] && !stubbed:
 			errs[i] = q.unconfirmed("it has no result for entry %d", i)
 			continue
 		case at < 0:
-		case succeeded[id]:
+		case succeeded[id] && !stubbed:
 			errs[i] = q.unconfirmed("it says that entry %d has both succeeded and failed", i)
 		default:
-			errs[i] = q.entryError(failed[at])
+			errs[i] = q.entryError(failed[at], stubbed)
 		}
 		answered = true
 	}
@@ -184,9 +191,9 @@ func (q *Queue) batchError(n int, succeeded map[string]bool, failed []types.Batc
 	return &memsqs.BatchError{Failed: errs}
 }
 
-func (q *Queue) entryError(entry types.BatchResultErrorEntry) error {
+func (q *Queue) entryError(entry types.BatchResultErrorEntry, stubbed bool) error {
 	code, message := aws.ToString(entry.Code), aws.ToString(entry.Message)
-	if code == "" {
+	if code == "" && !stubbed {
 		return q.unconfirmed("entry %s has failed without an error code: %q", *entry.Id, message)
 	}
 	fault := smithy.FaultServer

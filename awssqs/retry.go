@@ -18,16 +18,16 @@ import (
 type callerRetriesKey = struct{ MemsqsCallerRetries struct{} }
 
 // receive calls ReceiveMessage. It leaves the retries to the caller if ctx asks for that.
-func (q *Queue) receive(ctx context.Context, in *sqs.ReceiveMessageInput) (*sqs.ReceiveMessageOutput, error) {
+func (q *Queue) receive(ctx context.Context, in *sqs.ReceiveMessageInput) (out *sqs.ReceiveMessageOutput, stubbed bool, err error) {
 	if ctx.Value(callerRetriesKey{}) == nil {
 		return ask(ctx, q, q.client.ReceiveMessage, in, sendZeros)
 	}
 	r := &receiveRetryer{queue: q}
-	out, err := ask(ctx, q, q.client.ReceiveMessage, in, sendZeros, r.install)
+	out, stubbed, err = ask(ctx, q, q.client.ReceiveMessage, in, sendZeros, r.install)
 	if err != nil && r.skipped {
 		err = skippedRetryError{err, r.MaxAttempts()}
 	}
-	return out, err
+	return out, stubbed, err
 }
 
 // A receiveRetryer is the retryer of one receive. It skips the retries that the caller can make
