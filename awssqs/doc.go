@@ -1,7 +1,7 @@
-// Package awssqs gives a queue of Amazon SQS the methods of a [memsqs.Queue]. So the publishers and
-// consumers of package pubsub, and the outbox, run on Amazon SQS unchanged.
+// Package awssqs gives an Amazon SQS queue the methods of a [memsqs.Queue], so that the publishers
+// and consumers of package pubsub, and the outbox, run on Amazon SQS unchanged.
 //
-//	cfg, err := config.LoadDefaultConfig(ctx) // of the AWS SDK v2
+//	cfg, err := config.LoadDefaultConfig(ctx) // from the AWS SDK v2
 //	...
 //	q := awssqs.NewQueue(sqs.NewFromConfig(cfg), "https://sqs.eu-north-1.amazonaws.com/123456789012/orders")
 //
@@ -11,20 +11,22 @@
 //	consumer := pubsub.Consumer{Queue: q, Handler: ship}
 //	return consumer.Run(ctx)
 //
-// Create the queue in AWS, with a redrive policy that names its dead-letter queue. A Consumer finds
-// that queue in the policy, and [Queue.Redrive] needs the policy to bring messages back.
+// Create the queue in AWS, and give it a redrive policy that names its dead-letter queue. A Consumer
+// finds the dead-letter queue in that policy, and [Queue.Redrive] needs the policy to move messages
+// back.
 //
-// To try a program without AWS, start the command github.com/memsqs/memsqs/cmd/memsqs, and set
-// BaseEndpoint in the options of the client to http://127.0.0.1:9324. In a test, take a client from
-// package awssqstest. examples/service shows how one program can use both kinds of queue.
+// To try a program without AWS, start the memsqs server (github.com/memsqs/memsqs/cmd/memsqs) and
+// set the client's BaseEndpoint option to http://127.0.0.1:9324. In a test, get a client from
+// package awssqstest. examples/service shows how one program can use either an in-process queue or
+// a remote queue.
 //
-// # Differences from a queue in the process
+// # Differences from an in-process queue
 //
-// Stats and Redrive have other signatures, because they call SQS.
-// Send, Receive, Delete and ChangeVisibility have the same inputs, results and errors, and
-// package pubsub works with both queues. These are the differences:
+// Send, Receive, Delete and ChangeVisibility have the same inputs, results and errors for both kinds
+// of queue, and package pubsub works with both. Stats and Redrive have different signatures, because
+// they call SQS. The behaviour differs as follows:
 //
-//	                     in the process           on Amazon SQS
+//	                     in process               on Amazon SQS
 //	order                kept                     kept only in FIFO queues
 //	duplicates           none                     possible in standard queues
 //	short polls          find all messages        can miss messages
@@ -57,20 +59,48 @@
 //	                         sqs:GetQueueAttributes;
 //	                         on the target: sqs:SendMessage, sqs:GetQueueAttributes
 //
-// A pubsub.Consumer receives, deletes and changes visibility, and sends to the dead-letter queue.
-// It asks both queues for their Settings. If it may not read the redrive policy, or not send to the
-// queue in it, SQS moves a message after its last receive, without a reason. Drain calls Stats.
+// A pubsub.Consumer receives messages, deletes them and changes their visibility. It also sends to
+// the dead-letter queue and reads the Settings of both queues, and its Drain method calls Stats. If
+// the Consumer lacks permission to read the redrive policy or to send to the dead-letter queue, SQS
+// moves a failed message after its last receive. Such a dead letter has no reason.
 //
-// To keep equal bodies of two kinds apart, a send without a DeduplicationID asks whether the queue
-// has ContentBasedDeduplication. Without sqs:GetQueueAttributes, a ContentPrefix has no effect.
+// A ContentPrefix keeps two kinds of message with equal bodies from being taken for duplicates. To
+// apply it, a send without a DeduplicationID asks whether the queue has ContentBasedDeduplication.
+// Without sqs:GetQueueAttributes, the prefix has no effect.
 //
-// If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt. Sending to it
-// needs kms:Decrypt and kms:GenerateDataKey.
+// If a queue is encrypted with a KMS key, receiving from it also needs kms:Decrypt, and sending to
+// it needs kms:Decrypt and kms:GenerateDataKey.
+//
+// # Retries
+//
+// Calls are retried as your client is configured to, except for the receives of a pubsub.Consumer.
+// The Consumer retries those itself, because the SDK would hide a timeout that cuts long polls. The
+// client still retries a receive to correct a wrong clock, or if your own retryer accepts an error
+// that would otherwise end Run.
 //
 // # Unexpected replies
 //
-// A call succeeds only if its reply confirms it, and in a batch that holds for each entry. A reply
-// in plain text, an incomplete result and an error without a code all count as a lost reply: the
-// call may have taken effect, and package pubsub tries it again. The one exception is status 413 for
-// a send, which means that the message or batch is too large.
+// A call succeeds only if the HTTP reply confirms it, and each entry of a batch needs its own
+// confirmation. A plain-text reply, an incomplete result and an error without a code all count as a
+// lost reply: the call may have taken effect, and package pubsub retries it. The one exception is
+// status 413 for a send, which means that the message or batch is too large.
+//
+// These checks do not apply to a test stub, that is, middleware that answers a call without sending
+// a request. A stub can return empty outputs, and an entry of a batch succeeds unless the stub lists
+// it as failed.
+//
+// # Other servers
+//
+// We have run a Publisher and a Consumer against moto 5.1.22 and GoAws v0.5.4. We have not run
+// ElasticMQ or Yandex Message Queue; our tests imitate the replies in their source code.
+//
+//   - moto cannot redrive.
+//   - GoAws cannot redrive, and lacks ChangeMessageVisibilityBatch. A Consumer therefore cannot
+//     extend a visibility timeout or apply a backoff: it logs warnings, and the message returns when
+//     its visibility timeout ends. Set VisibilityTimeout above the time that your handlers take.
+//     A ContentPrefix has no effect.
+//   - ElasticMQ reports neither a retention nor a maximum message size, so both are zero in Settings.
+//   - On Yandex Message Queue, the URL of a dead-letter queue cannot be derived from the redrive
+//     policy. The server moves a failed message after its last receive, without a reason. To get
+//     reasons, set the Consumer's DeadLetterQueue and MaxReceiveCount.
 package awssqs

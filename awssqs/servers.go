@@ -55,9 +55,9 @@ func withJSONNames(body []byte) []byte {
 
 // knowsURLOf reports whether sibling returns the right URL for the queue with the given ARN.
 //
-// That holds on Amazon SQS, on servers that copy its ARNs, and for URLs that have nothing but an
-// account and a name. A URL of Yandex Message Queue ends with /cloud/id/name, and the server ignores
-// the name. So a sibling would be the queue itself.
+// The form of URLs is known on Amazon SQS, on servers that copy its ARNs, and if the path has only an
+// account and a name. On Yandex Message Queue, the path is /cloud/id/name and the server ignores the
+// name, so a sibling would be the queue itself.
 func (q *Queue) knowsURLOf(arn string) bool {
 	if strings.HasPrefix(arn, "arn:") {
 		return true

@@ -24,8 +24,8 @@ const (
 // may have been repaired. It grows by a second at a time: a poll that is too long by a second is
 // abandoned for only a second.
 //
-// One failure proves nothing. Only if the growing limit breaks off again, in the second that it has
-// just gained, does a timeout get the blame. The limit then stays below that time for pollHold.
+// One failure proves nothing. A timeout gets the blame when a poll breaks off again, in the second
+// that the growing limit has just gained. The limit then stays below that time for pollHold.
 type waitLimit struct {
 	wait    time.Duration
 	proven  time.Duration // the longest wait that has come to its end since a poll last broke off
