@@ -33,7 +33,7 @@ func TestUnusableFiles(t *testing.T) {
 		}, "version 3; this program can read version 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "queues.db")
+			path := newPath(t)
 			test.prepare(t, path)
 			before, _ := os.ReadFile(path)
 			_, err := Open(path, Options{})

@@ -94,7 +94,16 @@ const tinyCache = 3 * maxInline
 // long returns a body that is too long for the row of its message.
 func long(start string) string { return start + strings.Repeat("-", maxInline) }
 
-func newPath(t testing.TB) string { return filepath.Join(t.TempDir(), "queues.db") }
+func newPath(t testing.TB) string { return filepath.Join(tempDir(t), "queues.db") }
+
+// tempDir returns a temporary folder under the name that errors, logs and strace show. The name
+// from t.TempDir has a symbolic link on macOS, and can have a short form like RUNNER~1 on Windows.
+func tempDir(t testing.TB) string {
+	t.Helper()
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	return dir
+}
 
 // openOrders opens a store and its queue orders.
 func openOrders(t testing.TB, path string, opts Options) (*Store, memsqs.AnyQueue) {
@@ -135,9 +144,13 @@ func requireNoOrphans(t testing.TB, s *Store) {
 	require.Empty(t, orphans)
 }
 
-// need skips the test if a program is missing, except in CI.
+// need skips the test if a Unix program is missing, except in CI. It always skips on Windows, where
+// Git can put an sh and a strace on the path that cannot limit or trace a Go program.
 func need(t testing.TB, program string) {
 	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skipf("the test needs the %s of Unix", program)
+	}
 	if _, err := exec.LookPath(program); err != nil {
 		require.NotEqual(t, "1", os.Getenv("MEMSQS_CI"), "%v", err)
 		t.Skip(err)

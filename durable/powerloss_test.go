@@ -20,7 +20,7 @@ import (
 // It needs strace. Without it, a killed process would prove nothing: the operating system still has its writes.
 func TestPowerLoss(t *testing.T) {
 	need(t, "strace")
-	dir := t.TempDir()
+	dir := tempDir(t)
 	log := filepath.Join(dir, "strace")
 	out, err := strace(filepath.Join(dir, "queues.db"), "300ms", "-xx", "-s", "1000000", "-o", log, "-e", "trace=open,openat,write,pwrite64,ftruncate,fsync,fdatasync,unlink,unlinkat")
 	require.NoError(t, err, out)
@@ -59,7 +59,7 @@ func TestFailingDisk(t *testing.T) {
 	need(t, "strace")
 	for _, fault := range []string{"fdatasync:error=EIO", "pwrite64:error=ENOSPC", "pwrite64:error=EIO"} {
 		for _, when := range []int{20, 2, 5, 10}[:trials(1, 4)] {
-			path := filepath.Join(t.TempDir(), "queues.db")
+			path := newPath(t)
 			out, err := strace(path, "1m", "-o", os.DevNull, "-e", "trace=pwrite64,fdatasync", "-e", fmt.Sprintf("inject=%s:when=%d", fault, when))
 			require.Error(t, err, "%s, call %d", fault, when)
 			require.Contains(t, out, "error durable: "+path, "%s, call %d", fault, when)
