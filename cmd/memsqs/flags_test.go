@@ -2,6 +2,8 @@ package main
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,4 +44,13 @@ func TestVersion(t *testing.T) {
 	var stdout strings.Builder
 	require.Zero(t, run(t.Context(), []string{"-version"}, &stdout, io.Discard))
 	require.Regexp(t, `^memsqs \S+ go1\.`, stdout.String())
+}
+
+// In a container, the folder of a volume is an easy mistake, and its parent is not writable.
+func TestDataIsAFolder(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "data")
+	require.NoError(t, os.Mkdir(folder, 0o700))
+	want := "memsqs: -data: " + folder + " is a folder; name a file, as in " + filepath.Join(folder, "queues.db") + "\n"
+	require.Equal(t, want, fail(t, 1, "-addr", "127.0.0.1:0", "-data", folder))
+	require.NoFileExists(t, folder+".lock")
 }
