@@ -29,6 +29,15 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: go test work
 
+  container:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker compose run --rm app # builds the image, and waits for its health check
+        working-directory: examples/compose
+      - run: curl -sS --fail-with-body 'http://127.0.0.1:4566/000000000000/orders?Action=ReceiveMessage' | grep '<Body>hello</Body>'
+
   ci:
     runs-on: ubuntu-latest
     timeout-minutes: 60

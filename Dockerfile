@@ -1,0 +1,26 @@
+# An image of the memsqs server. examples/compose shows how to use it beside other services.
+#
+#   docker build -t memsqs .
+#   docker run --rm -p 127.0.0.1:9324:9324 memsqs -control -queue orders
+
+FROM golang:1.26-alpine AS build
+WORKDIR /src
+COPY . .
+RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/memsqs ./cmd/memsqs && mkdir /out/data
+
+FROM busybox:1.37
+COPY --from=build /out/memsqs /usr/local/bin/memsqs
+
+# The server runs as the user nobody. A new volume at /data gets the owner of this folder.
+COPY --from=build --chown=65534:65534 /out/data /data
+USER 65534:65534
+WORKDIR /data
+
+# The port opens after the queues and topics have been created. With -Y off, wget ignores the
+# http_proxy that Docker can pass to all containers.
+EXPOSE 9324
+HEALTHCHECK --interval=2s --timeout=5s --start-period=1m \
+	CMD ["wget", "-q", "-Y", "off", "-O", "-", "http://127.0.0.1:9324/_memsqs/health"]
+
+# The arguments of the container follow these flags.
+ENTRYPOINT ["memsqs", "-addr", ":9324"]
