@@ -662,3 +662,41 @@ func TestMutexInStop(t *testing.T) {
 	})
 	require.Contains(t, output, "goes on in real time")
 }
+
+// The size of a pool decides which scenario uses up its slots. Each of them must name the cause.
+func TestCureNamesLeakedSlot(t *testing.T) {
+	for _, leak := range []string{"success", "failed handler", "failed receive", "empty receive"} {
+		for _, slots := range []int{2, 6, 8, 16, 32} {
+			t.Run(fmt.Sprint(leak, " ", slots), func(t *testing.T) {
+				report := memsqstest.FirstFinding(t, options{RequireHandle: true}, leaksSlots(slots, leak))
+				require.Regexp(t, `: stuck queue(?s).*\ncure: .*slot`, report)
+			})
+		}
+	}
+}
+
+// leaksSlots returns a consumer that does not free its slot when a receive has the given result.
+func leaksSlots(slots int, leak string) func(context.Context, *memsqstest.Env) error {
+	return func(ctx context.Context, env *memsqstest.Env) error {
+		for free := slots; free > 0 && ctx.Err() == nil; {
+			msgs, err := env.Queue.Receive(ctx, memsqs.ReceiveInput{WaitTime: longPoll.WaitTime})
+			result := "success"
+			switch {
+			case err != nil:
+				result = "failed receive"
+				pause(ctx, time.Second)
+			case len(msgs) == 0:
+				result = "empty receive"
+			case env.Handle(ctx, msgs[0].Body) != nil:
+				result = "failed handler"
+			default:
+				remove(env, msgs[0])
+			}
+			if result == leak {
+				free--
+			}
+		}
+		<-ctx.Done()
+		return nil
+	}
+}

@@ -8,19 +8,28 @@ import (
 )
 
 // A Goroutine is an entry of a stack dump.
-type Goroutine struct{ id, State, bubble, stack string }
+type Goroutine struct {
+	id     string
+	state  string // such as "running" or "chan send (durable)"
+	bubble string // the id of its bubble, or ""
+	stack  string
+}
 
-func (g Goroutine) stopsClock() bool { return !strings.Contains(g.State, "(durable)") }
+// stopsClock reports whether g keeps the clock of its bubble from moving.
+func (g Goroutine) stopsClock() bool { return !strings.Contains(g.state, "(durable)") }
 
 // Runs reports whether g goes on by itself, rather than waiting for something outside the bubble.
 func (g Goroutine) Runs() bool {
-	waits := func(prefix string) bool { return strings.HasPrefix(g.State, prefix) }
+	waits := func(prefix string) bool { return strings.HasPrefix(g.state, prefix) }
 	return g.stopsClock() && !slices.ContainsFunc([]string{"IO wait", "chan ", "select"}, waits)
 }
 
-// WaitForMutex reports whether the goroutines stop their clock, and only by waiting for a mutex.
-func WaitForMutex(all []Goroutine) bool {
-	other := func(g Goroutine) bool { return g.stopsClock() && !strings.Contains(g.State, "Mutex") }
+// WaitsToSend reports whether g is blocked in a send on a channel.
+func (g Goroutine) WaitsToSend() bool { return strings.HasPrefix(g.state, "chan send") }
+
+// BlockedByMutex reports whether the goroutines stop their clock, and only by waiting for a mutex.
+func BlockedByMutex(all []Goroutine) bool {
+	other := func(g Goroutine) bool { return g.stopsClock() && !strings.Contains(g.state, "Mutex") }
 	return slices.ContainsFunc(all, Goroutine.stopsClock) && !slices.ContainsFunc(all, other)
 }
 
@@ -30,10 +39,10 @@ var (
 )
 
 // Others returns the goroutines that the test has started in the caller's bubble.
-func Others() []Goroutine { return Goroutines(Own()) }
+func Others() []Goroutine { return Goroutines(ID()) }
 
-// Own returns the number of the caller's bubble.
-func Own() string {
+// ID returns the id of the caller's bubble, or "" outside a bubble.
+func ID() string {
 	dump := make([]byte, 1<<10)
 	if h := goroutineHeader.FindSubmatch(dump[:runtime.Stack(dump, false)]); h != nil {
 		return string(h[3])
@@ -41,7 +50,8 @@ func Own() string {
 	return ""
 }
 
-// Goroutines returns the goroutines that the test has started in a bubble, except the caller.
+// Goroutines returns the goroutines that the test has started in the bubble with the given id,
+// except the caller.
 func Goroutines(bubble string) []Goroutine {
 	dump := make([]byte, 16<<10)
 	for {
@@ -55,7 +65,7 @@ func Goroutines(bubble string) []Goroutine {
 	inBubble := make(map[string]bool)
 	for stack := range strings.SplitSeq(string(dump), "\n\n") {
 		if h := goroutineHeader.FindStringSubmatch(stack); h != nil && !strings.Contains(stack, "\ntesting/synctest.Test") {
-			all = append(all, Goroutine{id: h[1], State: h[2], bubble: h[3], stack: stack})
+			all = append(all, Goroutine{id: h[1], state: h[2], bubble: h[3], stack: stack})
 			inBubble[h[1]] = h[3] != "" && h[3] == bubble
 		}
 	}
@@ -69,7 +79,7 @@ func Goroutines(bubble string) []Goroutine {
 	})
 }
 
-// Function returns the innermost function of g that is not one for waiting.
+// Function returns the innermost function of g outside the packages runtime, sync and time.
 func (g Goroutine) Function() string {
 	for line := range strings.Lines(g.stack) {
 		starts := func(prefix string) bool { return strings.HasPrefix(line, prefix) }

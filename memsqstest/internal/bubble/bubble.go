@@ -1,0 +1,40 @@
+// Package bubble runs tests in [testing/synctest] bubbles, and lets their goroutines finish.
+//
+// It has all the code that depends on undocumented behaviour of the runtime and of package testing:
+// stack dumps, the text of a panic, and the order of cleanups. Look here first if a new release of
+// Go breaks memsqstest.
+package bubble
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// Advice is the end of each message about a consumer that cannot run in a bubble.
+const Advice = "test it without a bubble: use memsqstest.Serve, or ConsumerOptions.Loopback"
+
+// Test runs f in a bubble. After all cleanups, it waits for the remaining goroutines.
+func Test(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		ScheduleEnding(t) // the first cleanup runs last
+		f(t)
+	})
+}
+
+// TestAndAbandon is like [Test], but gives the remaining goroutines only a minute. If some still
+// remain, it leaves them blocked for ever and returns, where Test would panic.
+func TestAndAbandon(t *testing.T, f func()) {
+	defer func() {
+		v := recover()
+		if v != nil && !strings.HasPrefix(fmt.Sprint(v), "deadlock: main bubble goroutine has exited") {
+			panic(v)
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		endingOf(t, testing.TB.Cleanup).abandons = true
+		f()
+	})
+}

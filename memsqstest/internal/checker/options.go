@@ -1,0 +1,42 @@
+package checker
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// Options has the fields of memsqstest.ConsumerOptions, which documents them. That type converts to
+// this one, so the compiler keeps the two in step.
+type Options struct {
+	RequireHandle     bool
+	Once              bool
+	Order             bool
+	Heartbeats        bool
+	Concurrent        bool
+	GracefulStop      bool
+	Recovers          bool
+	FailOnWarnings    bool
+	Bulk              bool
+	Body              func(id string) string
+	Attributes        map[string]memsqs.Attribute
+	QueueName         string
+	VisibilityTimeout time.Duration
+	Loopback          bool
+	Seeds             int
+	Skip              []string
+}
+
+// allFIFO reports whether every scenario must use a FIFO queue.
+func (o *Options) allFIFO() bool { return strings.HasSuffix(o.QueueName, ".fifo") }
+
+// promisesGroups reports whether the consumer makes a promise about FIFO groups.
+func (o *Options) promisesGroups() bool { return o.Order || o.Concurrent }
+
+func (o *Options) hasPromises() bool {
+	return o.promisesGroups() || o.Once || o.Heartbeats || o.GracefulStop || o.Recovers
+}
+
+func (o *Options) skips(s *scenario) bool { return slices.Contains(o.Skip, s.name) }

@@ -1,0 +1,90 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+// An outcome is the result of a trial.
+type outcome struct {
+	scenario      *scenario
+	failures      []finding
+	warnings      []finding
+	slips         []string // warnings of one line, most of them from the queue
+	hopeless      bool     // a fault has a kind with endsCheck
+	waitsForMutex bool     // a mutex of the consumer has stopped the clock, and ended the trial
+	traits        traits
+	log           string // the queue's log, up to the latest fault
+}
+
+func (o outcome) describe(f finding) string {
+	cure := cmp.Or(o.scenario.cures[f.kind], f.kind.cure)
+	return fmt.Sprintf("%s\nscenario: %s\nhappened: %s\ncost:     %s\ncure:     %s",
+		f.kind.name, o.scenario.about, f.happened, f.kind.cost, cure)
+}
+
+// A reporter turns outcomes into test failures and warnings. One bug usually shows in many
+// scenarios, so it explains each kind of fault only once.
+type reporter struct {
+	failOnWarnings bool
+	explainedIn    map[*kind]string // the scenario that has explained each kind of failure
+	warned         map[string]bool  // the keys of the warnings so far
+}
+
+func newReporter(failOnWarnings bool) reporter {
+	return reporter{
+		failOnWarnings: failOnWarnings,
+		explainedIn:    make(map[*kind]string),
+		warned:         make(map[string]bool),
+	}
+}
+
+// hasReported reports whether a fault of the given kind has failed the test.
+func (r *reporter) hasReported(k *kind) bool { return r.explainedIn[k] != "" }
+
+func (r *reporter) report(t *testing.T, o outcome) {
+	t.Helper()
+	warn := func(key, text string) {
+		t.Helper()
+		if r.warned[key] {
+			return
+		}
+		r.warned[key] = true
+		if r.failOnWarnings && o.scenario.severity != advice {
+			t.Error(text)
+		} else {
+			printWarning(t, text)
+		}
+	}
+	for _, slip := range o.slips {
+		warn(slip, slip)
+	}
+	for _, w := range o.warnings {
+		warn(w.kind.name+o.scenario.cures[w.kind], o.describe(w)) // another cure means another bug
+	}
+
+	needsLog := false
+	for _, f := range o.failures {
+		if r.hasReported(f.kind) {
+			t.Errorf("as in %q: %s", r.explainedIn[f.kind], f.happened)
+			continue
+		}
+		r.explainedIn[f.kind] = o.scenario.name
+		t.Error(o.describe(f))
+		needsLog = true
+	}
+	if needsLog && o.log != "" {
+		t.Log(o.log)
+	}
+	if o.waitsForMutex {
+		t.Skip("the consumer waits for a mutex during a slow call, which stops the clock of a bubble")
+	}
+}
+
+// printWarning prints a warning to standard error. Unlike t.Log, it does not need -v.
+func printWarning(t *testing.T, text string) {
+	fmt.Fprintf(os.Stderr, "memsqstest: %s: warning: %s\n", t.Name(), strings.ReplaceAll(text, "\n", "\n    "))
+}

@@ -1,0 +1,193 @@
+package checker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/internal/rule"
+	"github.com/memsqs/memsqs/memsqstest/internal/bubble"
+)
+
+// These scenarios look for damage that grows with each failure, such as lost workers and leaked
+// goroutines.
+
+// The numbers of messages that fail in one round.
+const (
+	many = 17 // two rounds use up a pool of 32 workers
+	some = 8  // enough if a message fails again with each receive
+)
+
+var handlerPanic = &scenario{
+	name:        "panic",
+	about:       "the handler panics once for each of many messages",
+	needs:       needs{promiseRecovers},
+	variantOf:   []*scenario{failedBatch},
+	ordered:     true,
+	maxReceives: 100,
+	cures: cures{
+		lostMessage: "after recover, return an error, for example through a named result",
+		stuckQueue:  "recover inside the worker's loop, and free its slot and end its heartbeat with defer",
+	},
+	play: func(r *trial) { checkLeaks(r, causePanics) },
+}
+
+func causePanics(r *trial) {
+	failureStep(r, "panics", func() {
+		last := r.tasks.put(many, task{failures: 1, panics: true})
+		r.tasks.put(1, task{group: last.group})
+	})
+	if crash := r.consumer.lastCrash(); crash != "" {
+		r.findings.fault(endedByPanic, "%s", crash)
+	}
+}
+
+var repeatedFailures = &scenario{
+	name:              "repeated failures",
+	about:             "bodies are malformed or come twice, and handlers fail or run out of time, again and again",
+	needs:             needs{requireHandle, ownLoop, fakeTime},
+	variantOf:         []*scenario{failedBatch},
+	severity:          warning,
+	failsFor:          []*kind{stuckQueue},
+	allowsDeadLetters: inAnyCase,
+	cures: cures{
+		stuckQueue:  keepWorker,
+		lostMessage: "delete only after a success; a handler can still fail while a duplicate arrives, or after its deadline",
+	},
+	play: func(r *trial) { checkLeaks(r, causeEachFailure) },
+}
+
+// causeEachFailure repeats each kind of failure that the consumer has met in other scenarios.
+func causeEachFailure(r *trial) {
+	p := r.profile
+	if p.runs(malformedBody) {
+		crashedBefore := r.consumer.lastCrash() != ""
+		failureStep(r, "malformed bodies", func() {
+			r.tasks.put(many, task{malformed: "<malformed", failures: always})
+			r.tasks.put(some, task{malformed: "{}", failures: always})
+		})
+		if crash := r.consumer.lastCrash(); crash != "" && !crashedBefore {
+			r.findings.warn(endsAtError, "after a malformed body, %s", crash)
+		}
+	}
+	if p.runs(poisonMessage, failedSend, throttledCall) {
+		repairChanges := r.queue.Fail(many, "ChangeMessageVisibility", fault.Code("AccessDenied"))
+		repairSends := r.dead.Fail(some/2, "SendMessage", fault.Code("AccessDenied"))
+		failureStep(r, "poison messages, whose backoffs and copies fail", func() {
+			r.tasks.put(some, task{failures: always})
+		})
+		repairChanges()
+		repairSends()
+	}
+	if p.runs(duplicateDelivery) {
+		repair := r.queue.Fail(-1, "ReceiveMessage", fault.Duplicate)
+		r.sleep(rule.MaxWaitTime) // the failure affects only new polls
+		failureStep(r, "duplicates of messages that are being handled", func() {
+			for range many { // one by one, so that a worker is free for the duplicate
+				r.tasks.put(1, task{takes: busyTime, failures: 1})
+				r.sleep(busyTime / 2)
+			}
+		})
+		repair()
+	}
+	if p.runs(slowHandler) && hasShortLimit(p) {
+		n := min(max(2, int(10*time.Minute/p.limit)), many)
+		failureStep(r, "handlers that run out of time", func() { r.tasks.put(n, task{takes: p.limit + time.Second}) })
+	}
+	if p.runs(failedHeartbeat) {
+		repair := r.queue.Fail(-1, "ChangeMessageVisibility", fault.Code("AccessDenied"))
+		failureStep(r, "failed heartbeats", func() { r.tasks.put(some, task{leases: 1.1}) })
+		repair()
+	}
+}
+
+// failureStep calls put, which sends messages that fail. It then sends a good message, which shows
+// whether a worker is left.
+func failureStep(r *trial, name string, put func()) {
+	if r.findings.isOver() {
+		return
+	}
+	r.step = name
+	put()
+	r.drain()
+	r.tasks.put(1, task{})
+	r.drain()
+}
+
+// checkLeaks plays a round of failures twice, and compares the number of workers before and after.
+// It also compares the goroutines of the idle consumer after each round. The first round lets pools
+// grow to their full size.
+func checkLeaks(r *trial, round func(*trial)) {
+	r.start()
+	if r.profile.realTime { // times are not exact, and other goroutines mix with the consumer's
+		round(r)
+		return
+	}
+	process := r.consumer.process
+	workers := countWorkers(r)
+	round(r)
+	before := idleGoroutines(r)
+	round(r)
+	after := idleGoroutines(r)
+	if r.consumer.process != process { // the consumer has ended for lack of work
+		return
+	}
+	growth := len(after) - len(before)
+	switch {
+	case growth >= some, countSenders(after)-countSenders(before) >= 2:
+		r.findings.warn(goroutineLeak, "the idle consumer had %d goroutines, and %d after more failures; most of the new ones wait in %s", len(before), len(after), mostGrown(before, after))
+	case growth <= -some:
+		r.findings.warn(endedWorkers, "the idle consumer had %d goroutines, and %d after more failures", len(before), len(after))
+	}
+	left := countWorkers(r)
+	if workers > 1 && left <= workers/2 {
+		r.findings.warn(endedWorkers, "%d handlers ran at a time before the failures, and %d after them", workers, left)
+	}
+}
+
+// countWorkers returns how many handlers run at a time for a small backlog.
+func countWorkers(r *trial) int {
+	r.tasks.resetPeak()
+	r.tasks.put(16, task{takes: busyTime})
+	r.drain()
+	return r.tasks.total().peak
+}
+
+// idleGoroutines returns the goroutines that remain some minutes after the work is done. It warns
+// if a heartbeat is still among them.
+func idleGoroutines(r *trial) []bubble.Goroutine {
+	r.idle(3*time.Minute, 100)
+	before := r.queue.Trace.Len()
+	r.idle(2*time.Minute, 100)
+	extensions := len(r.queue.Trace.Since(before, "ChangeMessageVisibility"))
+	if extensions >= 2 {
+		r.findings.warn(endlessHeartbeat, "the consumer made %d calls to change visibility timeouts, long after the last message was gone", extensions)
+	}
+	return bubble.Others()
+}
+
+// countSenders counts the goroutines that wait to send on a channel. They have probably leaked,
+// because idle workers wait to receive.
+func countSenders(all []bubble.Goroutine) (n int) {
+	for _, g := range all {
+		if g.WaitsToSend() {
+			n++
+		}
+	}
+	return n
+}
+
+// mostGrown returns the function in which the number of goroutines has grown most.
+func mostGrown(before, after []bubble.Goroutine) string {
+	growth := make(map[string]int)
+	for _, g := range before {
+		growth[g.Function()]--
+	}
+	for _, g := range after {
+		growth[g.Function()]++
+	}
+	functions := slices.Sorted(maps.Keys(growth))
+	return slices.MaxFunc(functions, func(a, b string) int { return cmp.Compare(growth[a], growth[b]) })
+}

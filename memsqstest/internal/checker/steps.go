@@ -1,0 +1,200 @@
+package checker
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs/memsqstest/internal/watch"
+)
+
+// This file has the steps from which scenarios are made: starts, stops and waits. Once a fault has
+// ended the trial, they return at once, so a scenario needs no checks between its steps.
+
+// forever is the time limit of a wait that ends only by its condition or by a fault.
+const forever time.Duration = math.MaxInt64
+
+// start starts the consumer.
+func (r *trial) start() {
+	if !r.findings.isOver() {
+		r.consumer.start()
+	}
+}
+
+// stop stops the consumer and waits until it has returned, even after a fault.
+func (r *trial) stop() {
+	if r.consumer.process == nil {
+		return
+	}
+	p := r.consumer.signalStop()
+	limit := r.pace.stop
+	if slices.Contains(r.profile.knownFaults, hangingStop) {
+		limit = r.pace.settle
+	}
+	pollsEnded := time.Now()
+	returned := r.poll(limit, func() bool {
+		// A consumer may finish its long poll before it stops. Do not wait for that in real time.
+		waitsForPoll := r.profile.realTime && time.Since(pollsEnded) > busyTime && r.endpoint.Handlers().Load() == 0
+		if waitsForPoll && r.endpoint.EndPolls() {
+			pollsEnded = time.Now()
+		}
+		return p.hasReturned()
+	})
+	if !returned && !r.findings.isOver() {
+		r.findings.fault(hangingStop, "the consumer still runs %s after its context was done", watch.Short(limit))
+	}
+}
+
+// interrupt stops a consumer that has work to do. No handler may run after it has returned.
+func (r *trial) interrupt() {
+	if p := r.consumer.process; p != nil {
+		p.update(func(s *processState) { s.interrupted = true })
+	}
+	r.stop()
+}
+
+// resume starts the consumer after the last interruption, when slow handlers would only cost time.
+func (r *trial) resume() {
+	r.tasks.speedUp()
+	r.start()
+}
+
+// waitForPoll waits until the consumer asks for messages.
+func (r *trial) waitForPoll() {
+	r.wait(r.pace.stop, func() bool { return r.queue.Stats().Waiting > 0 || r.queue.Log.CallSummary().Received })
+}
+
+// waitForHandler waits until the first attempt of a task has begun.
+func (r *trial) waitForHandler(t *task) {
+	r.wait(r.pace.stuck, func() bool { return r.tasks.stateOf(t).attempts > 0 })
+}
+
+// waitForCalls waits until the consumer has made more than n further calls, or the time is over.
+func (r *trial) waitForCalls(within time.Duration, n int) {
+	before := r.queue.Log.CallSummary().Count
+	r.waitLong(within, func() bool {
+		if r.profile.realTime {
+			r.endpoint.EndPolls()
+		}
+		return r.queue.Log.CallSummary().Count > before+n
+	})
+}
+
+// idle leaves the consumer without work for d, or until it has made the given number of calls. A
+// consumer may end when it has no work, and is then started again.
+func (r *trial) idle(d time.Duration, calls int) {
+	r.sleep(tick)
+	p := r.consumer.process
+	if p == nil {
+		return
+	}
+	inBackground := p.hasReturned()
+	r.waitForCalls(d, calls)
+	if !inBackground && p.hasReturned() {
+		r.stop()
+		r.start()
+	}
+}
+
+// drain waits until the queue is empty and no handler runs. If the consumer makes no progress for
+// too long, the queue is stuck.
+func (r *trial) drain() {
+	changes, progress := newCounter(), newCounter()
+	firstReceive := time.Now() // or rather the last look before it
+	r.waitLong(forever, func() bool {
+		stats, total := r.queue.Stats(), r.tasks.total()
+		if stats.Received == 0 {
+			firstReceive = time.Now()
+		}
+		if stats.Messages == 0 && total.running == 0 {
+			r.seen.update(func(t *traits) { t.took = max(t.took, time.Since(firstReceive)) })
+			return true
+		}
+
+		changes.set(r.queue.Log.ChangeCount())
+		if total.running > 0 {
+			changes.changed = time.Now()
+		}
+		if time.Since(changes.changed) > r.pace.backoff {
+			r.tasks.skipBackoff()
+		}
+
+		// Both counts have a limit, so that endless repetitions do not count as progress.
+		receives := min(int(stats.Received), 200+5*total.tasks)
+		progress.set(receives + total.progress)
+		if limit := r.stuckAfter(); time.Since(progress.changed) > limit {
+			r.findings.fault(stuckQueue, "no progress for %s, with %d visible and %d hidden messages%s",
+				watch.Short(limit), stats.Visible, stats.Messages-stats.Visible, r.hints())
+		}
+		return false
+	})
+}
+
+// stuckAfter returns the time without progress after which the queue is stuck. It allows for the
+// time for which the consumer hides its messages.
+func (r *trial) stuckAfter() time.Duration {
+	calls := r.queue.Log.CallSummary()
+	switch {
+	case !r.profile.realTime:
+		return r.pace.stuck + 2*calls.LongestWait
+	case slices.Contains(r.scenario.needs, timeForSlowHandlers):
+		return r.pace.stuck + 2*calls.LongestLease
+	}
+	return r.pace.stuck
+}
+
+// A counter remembers when its value last changed.
+type counter struct {
+	value   int
+	changed time.Time
+}
+
+func newCounter() counter { return counter{changed: time.Now()} }
+
+func (c *counter) set(value int) {
+	if value != c.value {
+		*c = counter{value, time.Now()}
+	}
+}
+
+// sleep waits for d, or until the trial is over.
+func (r *trial) sleep(d time.Duration) { r.waitLong(d, func() bool { return false }) }
+
+// waitLong is like wait, for steps that need not notice the exact moment. In a bubble it looks less
+// often, because there the looks take much of the processor time.
+func (r *trial) waitLong(within time.Duration, done func() bool) {
+	start := time.Now()
+	r.wait(within, func() bool {
+		if done() {
+			return true
+		}
+		if !r.profile.realTime {
+			waited := time.Since(start)
+			time.Sleep(min(waited/3, (within-waited)/2, 15*time.Second))
+		}
+		return false
+	})
+}
+
+// wait waits until done returns true, the time has passed, or the trial is over.
+func (r *trial) wait(within time.Duration, done func() bool) {
+	r.poll(within, func() bool {
+		r.monitor()
+		return r.findings.isOver() || done()
+	})
+}
+
+// poll waits until done returns true, and reports whether it did so in the given time. Unlike wait,
+// it goes on after a fault.
+func (r *trial) poll(within time.Duration, done func() bool) bool {
+	start := time.Now()
+	for !done() {
+		waited := time.Since(start)
+		if waited >= within {
+			return false
+		}
+		time.Sleep(min(tick+waited/20, r.pace.poll))
+		r.watchdog.pulse()
+	}
+	return true
+}

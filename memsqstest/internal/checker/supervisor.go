@@ -1,0 +1,178 @@
+package checker
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest/internal/bubble"
+)
+
+// A Consumer runs the consumer under test until ctx is done.
+type Consumer func(ctx context.Context, p *Process) error
+
+// A Process is the life of the consumer from a start to a stop, including its restarts after errors.
+// Package memsqstest makes an Env from it.
+type Process struct {
+	Queue, Dead, Output memsqs.AnyQueue
+	Client              *http.Client
+	URL                 string
+
+	handler *handler
+	cancel  context.CancelFunc
+
+	mu      sync.Mutex // guards current
+	current processState
+}
+
+type processState struct {
+	handlers    int  // the number of running calls of Handle
+	stopped     bool // the trial has told the consumer to stop, and waits for it
+	interrupted bool // the stop came in the middle of its work
+
+	returned      bool          // the consumer has returned, and is not restarted
+	returnedAt    time.Duration // the time of that return, on the log's clock
+	returnedEarly bool          // the consumer has returned before its context was done
+	lateHandler   bool          // a call of Handle has ended after the consumer returned
+}
+
+// Handle implements memsqstest.Env.Handle.
+func (p *Process) Handle(ctx context.Context, body string) error {
+	return p.handler.handle(ctx, p, body)
+}
+
+func (p *Process) state() processState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.current
+}
+
+func (p *Process) update(change func(*processState)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.current)
+}
+
+func (p *Process) hasReturned() bool { return p.state().returned }
+
+// A supervisor starts the consumer, and restarts it after an error or a panic.
+type supervisor struct {
+	run          Consumer
+	test         *testing.T // the consumer's function can fail or skip this test
+	queues       *queues
+	handler      *handler
+	findings     *findings
+	restartAfter time.Duration
+
+	// Only the goroutine that plays the scenario uses these fields.
+	process   *Process // nil while the consumer is stopped
+	processes []*Process
+
+	mu   sync.Mutex // guards exit
+	exit string     // describes the last time that the consumer ended by itself
+}
+
+const returnedNil = "the consumer has returned nil before its context was done"
+
+func (s *supervisor) start() {
+	q := s.queues
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &Process{
+		Queue:   q.queue.Public,
+		Dead:    q.dead.Public,
+		Output:  q.output.Public,
+		Client:  q.client,
+		URL:     q.url,
+		handler: s.handler,
+		cancel:  cancel,
+	}
+	s.process = p
+	s.processes = append(s.processes, p)
+	q.queue.Log.Note("the consumer starts")
+	go func() {
+		for s.runOnce(ctx, p) {
+			if !bubble.Sleep(ctx, s.restartAfter) {
+				break
+			}
+		}
+		p.update(func(state *processState) {
+			state.returned = true
+			state.returnedAt = q.queue.Log.Elapsed()
+			state.returnedEarly = ctx.Err() == nil
+		})
+	}()
+}
+
+// runOnce calls the consumer's function, and reports whether it must be called again.
+func (s *supervisor) runOnce(ctx context.Context, p *Process) (restart bool) {
+	if name := s.queues.deleted(); name != "" { // the function could not build its client
+		s.findings.fault(deletedQueue, "the consumer cannot start again, because it has deleted the queue %s", name)
+		return false
+	}
+	runCtx, kill := context.WithCancel(ctx)
+	context.AfterFunc(ctx, kill) // not deferred, because the consumer may go on in the background
+	failedBefore := s.test.Failed()
+	result := make(chan error)
+	go bubble.Guard(func() error { return s.run(runCtx, p) }, func(err error) { result <- err })
+	err := <-result
+
+	// A process that fails takes its goroutines with it.
+	exit := returnedNil
+	if err != nil {
+		kill()
+		exit = fmt.Sprint("the consumer has ended with: ", err)
+	}
+	endedByItself := ctx.Err() == nil
+	causedFailure := err == bubble.ErrExited || endedByItself && !failedBefore
+	if s.test.Skipped() || s.test.Failed() && causedFailure {
+		s.findings.fault(failedTest, "the function that runs the consumer has ended or failed the test")
+		return false
+	}
+	if endedByItself {
+		s.queues.queue.Log.Note("%s", exit)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.exit = exit
+	}
+	return err != nil
+}
+
+// signalStop tells the running consumer to stop, and returns its process.
+func (s *supervisor) signalStop() *Process {
+	p := s.process
+	s.process = nil
+	s.queues.queue.Log.Note("the consumer is told to stop")
+	p.update(func(state *processState) { state.stopped = true })
+	p.cancel()
+	return p
+}
+
+// lastExit describes the last time that the consumer ended by itself. It returns "" if it never has.
+func (s *supervisor) lastExit() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exit
+}
+
+// lastCrash is like lastExit, but returns "" unless that end was an error or a panic.
+func (s *supervisor) lastCrash() string {
+	exit := s.lastExit()
+	if exit == returnedNil {
+		return ""
+	}
+	return exit
+}
+
+// anyProcess reports whether f is true for the state of one of the processes so far.
+func (s *supervisor) anyProcess(f func(processState) bool) bool {
+	for _, p := range s.processes {
+		if f(p.state()) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,103 @@
+package checker
+
+import (
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/memsqs/memsqs/internal/rule"
+	"github.com/memsqs/memsqs/memsqstest/internal/bubble"
+)
+
+// A watchdog notices when the clock of a trial's bubble stands still. That happens while a goroutine
+// spins, or waits for a mutex or for the network.
+type watchdog struct {
+	findings *findings
+
+	// onlyBacklogs says that an earlier trial has probed a backlog; see canSleep.
+	onlyBacklogs bool
+
+	realTicks     <-chan time.Time // ticks in real time; nil if the trial has no bubble
+	pulses        atomic.Int64     // grows as long as the clock moves
+	handlerRan    atomic.Bool
+	probedBacklog atomic.Bool
+}
+
+// pulse tells the watchdog that the clock has moved.
+func (w *watchdog) pulse() { w.pulses.Add(1) }
+
+// runInBubble calls play in a bubble. It abandons the bubble if goroutines remain in it, if they
+// wait for a mutex, or if the clock stands still for the given real time.
+func (w *watchdog) runInBubble(t *testing.T, patience time.Duration, play func()) {
+	w.realTicks = time.Tick(time.Millisecond)
+	started, ended := make(chan string), make(chan struct{})
+	go func() {
+		defer close(ended)
+		bubble.TestAndAbandon(t, func() {
+			started <- bubble.ID()
+			play()
+		})
+	}()
+	id := <-started
+
+	const rounds = 20
+	var pulses int64
+	for silent := 0; silent < rounds; {
+		select {
+		case <-ended:
+			return
+		case <-time.After(patience / rounds):
+		}
+		if n := w.pulses.Load(); n != pulses {
+			pulses = n
+			silent = 0
+			continue
+		}
+		if bubble.BlockedByMutex(bubble.Goroutines(id)) {
+			w.findings.foundMutex()
+			return
+		}
+		silent++
+	}
+	w.findings.faultWithoutLog(frozenClock, "for %v of real time, a goroutine has been busy or has waited for something outside the bubble", patience)
+}
+
+// canSleep reports whether the clock would move while the calling handler sleeps. The trial has sent
+// the given number of messages.
+//
+// The consumer may hold a global mutex around its handler. A handler that slept in an abandoned
+// bubble would keep that mutex for ever, so the first handler of a trial probes for one. A probe is
+// slow, and tells most if several workers compete for a backlog of more than one batch. So once a
+// backlog has been probed, trials with fewer messages leave the probe out.
+func (w *watchdog) canSleep(messages int) bool {
+	if w.realTicks != nil && !w.handlerRan.Swap(true) {
+		backlog := messages > rule.MaxBatchEntries
+		if backlog || !w.onlyBacklogs {
+			w.probe()
+		}
+		w.probedBacklog.Store(backlog)
+	}
+	return !w.findings.hasMutex()
+}
+
+// probe waits in real time until the other goroutines of the bubble have come to rest, or have
+// waited for a mutex for so long that the caller must be its holder.
+func (w *watchdog) probe() {
+	const patience = 200 // ticks
+	runtime.Gosched()
+	for blocked := 0; !w.findings.isOver(); <-w.realTicks {
+		others := bubble.Others()
+		if !slices.ContainsFunc(others, bubble.Goroutine.Runs) {
+			return
+		}
+		blocked++
+		if !bubble.BlockedByMutex(others) {
+			blocked = 0
+		}
+		if blocked == patience {
+			w.findings.foundMutex()
+		}
+	}
+}

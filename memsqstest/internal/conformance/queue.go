@@ -1,0 +1,105 @@
+package conformance
+
+import (
+	"slices"
+	"time"
+
+	"github.com/memsqs/memsqs"
+)
+
+// A testQueue adds short forms of the calls to a Subject. They end the test if a call fails.
+type testQueue struct {
+	Subject
+	c    *ruleTest
+	name string
+}
+
+func (q *testQueue) send(bodies ...string) {
+	q.c.Helper()
+	for _, body := range bodies {
+		q.sendInput(q.c.input(body))
+	}
+}
+
+func (q *testQueue) sendInput(in memsqs.SendInput) memsqs.SendResult {
+	q.c.Helper()
+	result, err := q.Send(q.c.Context(), in)
+	q.c.ok(err)
+	return result
+}
+
+// refuses requires that the queue refuses a message.
+func (q *testQueue) refuses(in memsqs.SendInput, code error) {
+	q.c.Helper()
+	_, err := q.Send(q.c.Context(), in)
+	q.c.refused(err, code)
+}
+
+// receive requires that the queue has exactly these visible messages. A standard queue can return
+// them in any order.
+func (q *testQueue) receive(want ...string) []memsqs.Message {
+	q.c.Helper()
+	return q.receiveWith(memsqs.ReceiveInput{MaxMessages: 10}, want...)
+}
+
+func (q *testQueue) receiveWith(in memsqs.ReceiveInput, want ...string) []memsqs.Message {
+	q.c.Helper()
+	in.WaitTime = new(time.Duration)
+	if q.c.remote { // short polls can miss messages
+		*in.WaitTime = time.Second
+	}
+	var msgs []memsqs.Message
+	for range max(1, len(want)) {
+		more, err := q.Receive(q.c.Context(), in)
+		q.c.ok(err)
+		msgs = append(msgs, more...)
+		if len(msgs) >= len(want) || !q.c.remote {
+			break
+		}
+	}
+	got := bodiesOf(msgs)
+	if !q.c.fifo {
+		slices.Sort(got)
+		want = slices.Sorted(slices.Values(want))
+	}
+	if !slices.Equal(got, want) {
+		q.c.Fatalf("received %q; it must be %q", got, want)
+	}
+	return msgs
+}
+
+// one receives the only visible message.
+func (q *testQueue) one() memsqs.Message {
+	q.c.Helper()
+	wait := time.Duration(0)
+	if q.c.remote {
+		wait = 5 * time.Second
+	}
+	msgs, err := q.Receive(q.c.Context(), memsqs.ReceiveInput{WaitTime: &wait})
+	q.c.ok(err)
+	if len(msgs) != 1 {
+		q.c.Fatalf("received %q; it must be one message", bodiesOf(msgs))
+	}
+	return msgs[0]
+}
+
+// hide changes the visibility timeout of a message.
+func (q *testQueue) hide(m memsqs.Message, d time.Duration) {
+	q.c.Helper()
+	q.c.ok(q.ChangeVisibility(q.c.Context(), m.ReceiptHandle, d))
+}
+
+func (q *testQueue) delete(msgs ...memsqs.Message) {
+	q.c.Helper()
+	for _, m := range msgs {
+		q.c.ok(q.Delete(q.c.Context(), m.ReceiptHandle))
+	}
+}
+
+func bodiesOf(msgs []memsqs.Message) []string {
+	var all []string
+	for _, m := range msgs {
+		all = append(all, m.Body)
+	}
+	return all
+}
