@@ -136,7 +136,7 @@ func (c *call) attributes(q *queue, cfg *memsqs.Config, others map[string]string
 		"ApproximateNumberOfMessagesNotVisible": strconv.Itoa(stats.InFlight),
 		"DelaySeconds":                          seconds(cfg.Delay),
 		"MaximumMessageSize":                    strconv.Itoa(cfg.MaxMessageSize),
-		"MessageRetentionPeriod":                seconds(cfg.Retention),
+		"MessageRetentionPeriod":                seconds(shownRetention(cfg)),
 		"QueueArn":                              c.arn(q.name),
 		"ReceiveMessageWaitTimeSeconds":         seconds(cfg.WaitTime),
 		"VisibilityTimeout":                     seconds(*cfg.VisibilityTimeout),
@@ -161,6 +161,9 @@ func (c *call) attributes(q *queue, cfg *memsqs.Config, others map[string]string
 	}
 	return a
 }
+
+// shownRetention returns the retention that clients see. For memsqs.Forever, it is the longest of SQS.
+func shownRetention(cfg *memsqs.Config) time.Duration { return min(cfg.Retention, rule.MaxRetention) }
 
 // apply puts the given attributes into the settings of a queue: cfg, and others for the attributes that a Config does not have.
 // After an error, the settings can be half changed. s.mu must be held.
@@ -197,7 +200,11 @@ func (s *Server) apply(values map[string]string, cfg *memsqs.Config, fifo bool, 
 		case "MaximumMessageSize":
 			cfg.MaxMessageSize = integer(1024, 1<<20)
 		case "MessageRetentionPeriod":
-			cfg.Retention = seconds(60, 1_209_600)
+			// A client that writes back the value that it has read must not shorten Forever.
+			retention := seconds(60, 1_209_600)
+			if retention != shownRetention(cfg) {
+				cfg.Retention = retention
+			}
 		case "ReceiveMessageWaitTimeSeconds":
 			cfg.WaitTime = seconds(0, maxWaitSeconds)
 		case "VisibilityTimeout":

@@ -32,10 +32,15 @@ type Store interface {
 type metadata struct {
 	Attributes map[string]string
 	Tags       map[string]string `json:",omitempty"`
+	Forever    bool              `json:",omitempty"` // the retention is memsqs.Forever, which Attributes cannot say
 }
 
 // Restore opens the queues that an earlier run has left in a store, with their messages, attributes and tags. From then on,
 // the server keeps the queues of its clients there. Call it before clients use the server.
+//
+// If your program changes such a queue with Configure, the server saves the change only when a client
+// next changes the queue's attributes or tags. A change by OnAdd of [Options] is saved when a client
+// creates the queue. That includes a Retention of [memsqs.Forever], which clients see as 14 days.
 func (s *Server) Restore(store Store) error {
 	if err := s.restoreQueues(store); err != nil {
 		return err
@@ -69,6 +74,10 @@ func (s *Server) restoreQueues(store Store) error {
 		policies[name] = m.Attributes["RedrivePolicy"]
 		delete(m.Attributes, "RedrivePolicy")
 		cfg := memsqs.Config{Name: name, Clock: s.opts.Clock}
+		if m.Forever {
+			cfg.Retention = memsqs.Forever
+			delete(m.Attributes, "MessageRetentionPeriod")
+		}
 		err := s.apply(m.Attributes, &cfg, fifo, q.attributes)
 		if err == nil {
 			q.AnyQueue, err = s.open(cfg, fifo)
@@ -118,7 +127,7 @@ func (c *call) save(q *queue) error {
 		return nil
 	}
 	cfg := q.Config()
-	m := metadata{c.attributes(q, &cfg, q.attributes), q.tags}
+	m := metadata{c.attributes(q, &cfg, q.attributes), q.tags, cfg.Retention == memsqs.Forever}
 	maps.DeleteFunc(m.Attributes, func(name, _ string) bool {
 		return name == "QueueArn" || strings.HasPrefix(name, "Approximate")
 	})
