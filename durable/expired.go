@@ -159,6 +159,13 @@ func (s *Store) purgeKept(q *queue) {
 	q.keeper, q.expired = nil, 0
 }
 
+// LogExpiry is called by an open queue that has no Consumer. Because its journal has this method, the
+// queue also removes expired messages on time when nobody calls it.
+func (s journal) LogExpiry(queue string, messages int, retention time.Duration) {
+	s.logger().Error("durable: messages have expired", "queue", queue, "messages", messages, "retention", retention,
+		"cure", "give the queue a longer Retention, or memsqs.Forever")
+}
+
 // sweepAfter is how long an expired message or deduplication id can stay in the file of an open queue.
 const sweepAfter = time.Minute
 
@@ -176,13 +183,14 @@ func (s *Store) sweepLater(q *queue) {
 	})
 }
 
-// sweep deletes the expired data of a queue, which does nothing while nobody calls it.
+// sweep deletes old deduplication ids from the file, and writes the changes for which no call has
+// waited, such as expired messages.
 func (s *Store) sweep(name string, opened int) {
 	open := s.opened(name)
 	if open == nil || open.Err() != nil {
 		return
 	}
-	open.Stats()
+	open.Stats() // stores the messages that were on their way to the queue at a crash
 	if s.lockOpen() != nil {
 		return
 	}
@@ -192,7 +200,7 @@ func (s *Store) sweep(name string, opened int) {
 			q.forgetBefore = q.latest.Age + q.idle - rememberFor
 			s.markChanged(q)
 		}
-		if q.sweeping, q.idle = false, q.idle+sweepAfter; hasIDs || q.messages > q.expired {
+		if q.sweeping, q.idle = false, q.idle+sweepAfter; hasIDs {
 			s.sweepLater(q)
 		}
 	}

@@ -1,8 +1,10 @@
 package durable
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 const day = 24 * time.Hour
@@ -203,4 +206,70 @@ func TestSweepInBubbles(t *testing.T) {
 		})
 	}
 	require.NoError(t, s.Close())
+}
+
+func TestExpiryInAnIdleQueueIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logBuffer
+		path, opts := newPath(t), Options{noSync: true, Logger: log.logger()}
+		cfg := memsqs.Config{Name: "dead", Retention: 14 * day}
+		s := openStore(t, path, opts)
+		send(t, openIn(t, s, cfg), "a", "b")
+		require.NoError(t, s.Close())
+
+		s = openStore(t, path, opts)
+		openIn(t, s, cfg)
+		time.Sleep(cfg.Retention + time.Minute)
+		require.Contains(t, log.String(), `level=ERROR msg="durable: messages have expired"`)
+		require.Contains(t, log.String(), `queue=dead messages=2 retention=336h0m0s cure="give the queue a longer Retention, or memsqs.Forever"`)
+		require.NoError(t, s.Close())
+		openIn(t, openStore(t, path, opts), cfg)
+		require.Equal(t, 1, strings.Count(log.String(), "\n"))
+	})
+}
+
+func TestLastExpiryIsLoggedWhenTheQueueEnds(t *testing.T) {
+	for how, end := range map[string]func(*Store, memsqs.AnyQueue) error{
+		"Store.Close":  func(s *Store, _ memsqs.AnyQueue) error { return s.Close() },
+		"Store.Remove": func(s *Store, _ memsqs.AnyQueue) error { return s.Remove("jobs") },
+		"Queue.Close":  func(_ *Store, q memsqs.AnyQueue) error { return q.Close() },
+	} {
+		var log logBuffer
+		clock := memsqs.NewManualClock(sampleTime)
+		s := openStore(t, newPath(t), Options{noSync: true, Logger: log.logger()})
+		q := openIn(t, s, memsqs.Config{Name: "jobs", Clock: clock, Retention: time.Minute})
+		send(t, q, "a")
+		clock.Advance(time.Minute)
+		require.Empty(t, log.String(), how)
+		require.NoError(t, end(s, q))
+		require.Contains(t, log.String(), "messages=1", how)
+	}
+}
+
+func TestStoreLeavesTheExpiryToARunningConsumer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ofStore, ofConsumer logBuffer
+		s := openStore(t, newPath(t), Options{noSync: true, Logger: ofStore.logger()})
+		q := openIn(t, s, memsqs.Config{Name: "jobs", Retention: time.Minute})
+		send(t, q, "a", "b")
+		c := pubsub.Consumer{Queue: q, Logger: ofConsumer.logger(), Handler: func(context.Context, memsqs.Message) error { return nil }}
+		c.Pause(day)
+		require.NoError(t, c.Drain(t.Context()))
+		send(t, q, "c")
+		time.Sleep(time.Hour)
+		require.Contains(t, ofConsumer.String(), "messages=2")
+		require.Contains(t, ofStore.String(), "messages=1")
+		require.Equal(t, 2, strings.Count(ofStore.String()+ofConsumer.String(), "\n"))
+	})
+}
+
+// The runtime ends a program that stops the timer of a bubble from outside.
+func TestStoreClosesAQueueOfAnEndedBubble(t *testing.T) {
+	for _, clock := range []memsqs.Clock{nil, systemClock{}} {
+		s := openStore(t, newPath(t), Options{noSync: true})
+		synctest.Test(t, func(t *testing.T) {
+			send(t, openIn(t, s, memsqs.Config{Name: "jobs", Clock: clock, Retention: memsqs.Forever}), "a")
+		})
+		require.NoError(t, s.Close())
+	}
 }

@@ -62,6 +62,9 @@ type Options struct {
 
 	// Logger gets reports of damaged and expired messages, and of a failed write. It must not use the
 	// store or its queues. Nil means [slog.Default].
+	//
+	// It gets the number of a queue's expired messages at most once a minute, and the rest at Close.
+	// While a pubsub.Consumer runs on a queue, the Consumer logs that number instead.
 	Logger *slog.Logger
 
 	// For tests.

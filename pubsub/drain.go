@@ -4,16 +4,19 @@ import (
 	"context"
 	"maps"
 	"time"
+
+	"github.com/memsqs/memsqs/internal/engine"
 )
 
 const (
-	drainPoll = 100 * time.Millisecond // the wait time of a receive, and the time between exact counts
+	drainPoll = 100 * time.Millisecond // the wait time of a receive, and the least time between exact counts
 	countPoll = time.Second            // the time between approximate counts, which cost money
 	countLag  = time.Minute            // how old the numbers of SQS can be
 )
 
 // A drainer stops a run when nothing is left. It counts the queue's messages while the run is idle:
-// it has neither messages nor handlers.
+// it has neither messages nor handlers. It counts a queue in process again only when a message has
+// left it.
 //
 // An approximate count of zero is not enough. A receive must also come back empty, at a time when
 // all messages that the run has given back would be visible.
@@ -22,8 +25,8 @@ type drainer struct {
 	count func(context.Context) (int, error) // nil unless the run is a Drain
 	exact bool
 
-	period    int // changes with each message, so that answers to earlier calls can be ignored
-	counting  bool
+	period    int  // changes with each message, so that answers to earlier calls can be ignored
+	counting  bool // ask is under way
 	retry     retry
 	zeroSince instant            // since when all counts of this period are zero; zero if not
 	empty     bool               // a receive of this period has found nothing
@@ -57,14 +60,27 @@ func (d *drainer) advance(now instant, receiving bool) instant {
 	return 0
 }
 
-// ask counts the messages. The state must not be locked.
+// ask counts the messages, and returns when another count can be of use. The state must not be locked.
 func (d *drainer) ask(period int, began instant) {
-	ctx, cancel := d.queue.callContext(d.queue.stop.calls, maxCallTime)
-	defer cancel()
+	q := d.queue
+	ctx, cancel := q.callContext(q.stop.calls, maxCallTime)
 	n, err := d.count(ctx)
-	now := d.queue.loop.lock()
-	defer d.queue.loop.unlock()
+	cancel()
+
+	now := q.loop.lock()
+	defer q.loop.unlock()
+	d.counted(n, err, period, began, now)
+	watcher := engine.WatcherOf(q.Local)
+	if watcher != nil && err == nil && n > 0 {
+		q.loop.unlock()
+		watcher.AwaitRemoval(q.stop.calls, n) // does not wait if a wrapper counts in its own way
+		q.loop.lock()
+	}
 	d.counting = false
+}
+
+// counted notes the result of a count that began in the given period.
+func (d *drainer) counted(n int, err error, period int, began, now instant) {
 	switch {
 	case err != nil:
 		d.queue.failed(err, d.retry.fail(err, began, now, 0), now)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,5 +121,123 @@ func TestDrainDoesNotInterruptALastMessage(t *testing.T) {
 		}}
 		require.NoError(t, c.Drain(t.Context()))
 		require.EqualValues(t, 1, q.Stats().Deleted)
+	})
+}
+
+// A tallied queue counts the calls of Stats.
+type tallied struct {
+	memsqs.AnyQueue
+	counts atomic.Int64
+}
+
+func (q *tallied) Stats() memsqs.Stats {
+	q.counts.Add(1)
+	return q.AnyQueue.Stats()
+}
+
+func TestDrainDoesNotCountDuringABackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &tallied{AnyQueue: newQueue(t, memsqs.Config{})}
+		send(t, q, "a")
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: j.failing(1, errors.New("no")), Backoff: pubsub.Constant(time.Hour)}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, time.Hour, time.Since(j.start))
+		require.Less(t, q.counts.Load(), int64(10))
+	})
+}
+
+func TestDrainNoticesEachWayOfTheLastMessage(t *testing.T) {
+	ways := map[string]func(t *testing.T, q, other memsqs.AnyQueue, handle string) error{
+		"delete": func(t *testing.T, q, _ memsqs.AnyQueue, handle string) error { return q.Delete(t.Context(), handle) },
+		"purge":  func(t *testing.T, q, _ memsqs.AnyQueue, _ string) error { return q.Purge(t.Context()) },
+		"dead letter": func(t *testing.T, q, other memsqs.AnyQueue, handle string) error {
+			return q.MoveToDeadLetterQueue(t.Context(), handle, other, nil)
+		},
+		"redrive": func(t *testing.T, q, other memsqs.AnyQueue, handle string) error {
+			require.NoError(t, q.ChangeVisibility(t.Context(), handle, 0))
+			_, err := q.Redrive(t.Context(), other, 0)
+			return err
+		},
+		"shorter retention": func(_ *testing.T, q, _ memsqs.AnyQueue, _ string) error {
+			return q.Configure(func(cfg *memsqs.Config) { cfg.Retention = time.Minute })
+		},
+		"expiry": func(*testing.T, memsqs.AnyQueue, memsqs.AnyQueue, string) error {
+			time.Sleep(time.Hour)
+			return nil
+		},
+	}
+	for name, remove := range ways {
+		for wrapper := range waysToAQueue(nil) {
+			t.Run(name+"/"+wrapper, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					q := newQueue(t, memsqs.Config{Retention: 2 * time.Hour})
+					send(t, q, "a")
+					m := receive(t, q, 12*time.Hour)[0]
+					c := &pubsub.Consumer{Queue: waysToAQueue(q)[wrapper], Handler: newJournal().sleeper(0)}
+					c.Pause(math.MaxInt64) // so that no receive touches the queue
+					ended := make(chan error, 1)
+					go func() { ended <- c.Drain(t.Context()) }()
+					time.Sleep(time.Hour)
+					require.Empty(t, ended)
+					require.NoError(t, remove(t, q, newQueue(t, memsqs.Config{}), m.ReceiptHandle))
+					synctest.Wait()
+					require.Len(t, ended, 1)
+					require.NoError(t, <-ended)
+				})
+			})
+		}
+	}
+}
+
+func TestDrainNoticesAnExpiryOnAManualClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := new(memsqs.ManualClock)
+		q := newQueue(t, memsqs.Config{Retention: time.Hour, Clock: clock})
+		send(t, q, "a")
+		receive(t, q, 12*time.Hour)
+		c := &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(0)}
+		ended := make(chan error, 1)
+		go func() { ended <- c.Drain(t.Context()) }()
+		time.Sleep(2 * time.Hour)
+		require.Empty(t, ended)
+		clock.Advance(time.Hour)
+		synctest.Wait()
+		require.Len(t, ended, 1)
+		require.NoError(t, <-ended)
+	})
+}
+
+func TestDrainNoticesThatItsQueueIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{})
+		send(t, q, "a")
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: j.sleeper(0)}
+		c.Pause(math.MaxInt64)
+		time.AfterFunc(time.Hour, func() { q.Close() })
+		require.ErrorIs(t, c.Drain(t.Context()), memsqs.ErrClosed)
+		require.Equal(t, time.Hour, time.Since(j.start))
+	})
+}
+
+// A withOverflow queue also counts the messages of a second queue.
+type withOverflow struct {
+	*memsqs.Queue
+	overflow *memsqs.Queue
+}
+
+func (q withOverflow) Stats() memsqs.Stats {
+	return memsqs.Stats{Messages: q.Queue.Stats().Messages + q.overflow.Stats().Messages}
+}
+
+func TestDrainKeepsAskingAWrapperThatCountsInItsOwnWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := withOverflow{newQueue(t, memsqs.Config{}), newQueue(t, memsqs.Config{Retention: time.Minute})}
+		send(t, q.overflow, "a")
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: j.sleeper(0)}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, time.Minute, time.Since(j.start))
 	})
 }

@@ -44,6 +44,7 @@ func (c *Consumer) Drain(ctx context.Context) error { return c.run(ctx, true) }
 //	policy.go      what follows a failed attempt       promise 3
 //	deadletter.go  makes dead letters                  promise 3
 //	drain.go       knows when nothing is left          promise 5
+//	expiry.go      logs expired messages               promise 3
 //	waitlimit.go   learns how long a poll can wait     promise 2
 //	poll.go        times and ends the waiting          promise 2
 //	link.go        in process, or over a network
@@ -62,6 +63,7 @@ type run struct {
 	policy                        policy
 	deletes, changes, deadLetters caller
 	drain                         drainer
+	expiry                        expiryLog
 	pace                          pace
 	receiver                      receiver
 }
@@ -98,6 +100,7 @@ func (c *Consumer) newRun(ctx context.Context) *run {
 	r.changes.init(q, &r.leases.changes, maxBatchEntries, settler{q, &r.leases}.change)
 	r.deadLetters.init(q, &r.leases.deadLetters, 1, r.policy.deadLetter)
 	r.drain = drainer{queue: q, returning: make(map[string]instant)}
+	r.expiry = expiryLog{queue: q}
 	r.pace = pace{
 		link: link, leases: &r.leases, handlers: &r.handlers, drain: &r.drain,
 		maxSize: cmp.Or(c.MaxMessages, maxBatchEntries), maxCalls: q.maxCalls, size: 1, calls: 1,
@@ -126,6 +129,7 @@ func (c *Consumer) run(ctx context.Context, drain bool) error {
 	now := r.loop.lock()
 	r.handlers.owners, m.loops = c.owners, append(m.loops, &r.loop)
 	c.runs.add(r)
+	r.expiry.start()
 	for done := ctx.Done(); !r.stop.finished; now = r.loop.lock() {
 		if ctx.Err() != nil {
 			done = nil
@@ -247,7 +251,8 @@ func (r *run) wait() {
 	}()
 	<-closed.Done()
 	r.loop.lock()
-	stuck := r.pace.running+r.deletes.running+r.changes.running+r.deadLetters.running+r.policy.running > 0 || r.drain.counting
+	calls := r.pace.running + r.deletes.running + r.changes.running + r.deadLetters.running + r.policy.running
+	stuck := calls > 0 || r.drain.counting || r.expiry.running
 	r.loop.unlock()
 	if !stuck {
 		r.loop.pool.close() // only hooks can be left
