@@ -18,7 +18,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) { return s.D
 // answerInProcess is answer for the requests of tests. It slows a busy loop in a bubble, and tells
 // the queues of package memsqstest what the client does.
 func (s *Server) answerInProcess(r *http.Request) (resp *http.Response, err error) {
-	s.plan.Request(r.Context(), s.Queues, func(ctx context.Context) {
+	s.plan.Request(r.Context(), s.observers, func(ctx context.Context) {
 		resp, err = s.answer(r.WithContext(ctx))
 	})
 	resp.Request = r

@@ -2,7 +2,6 @@ package sqshttp
 
 import (
 	"cmp"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -15,6 +14,9 @@ import (
 
 // watched returns the result of do, which answers a request with the input in.
 func (c *call) watched(in any, do func() (any, error)) (any, error) {
+	if !fault.Observing() {
+		return do()
+	}
 	if c.operation == "ListQueues" || c.operation == "CancelMessageMoveTask" { // they name no queue
 		c.joinAll()
 		return do()
@@ -62,26 +64,24 @@ func (c *call) observersOf(in any) (all, direct []fault.Observer) {
 	return fault.Observers(q), q.observers
 }
 
-// joinAll lets the observers of all queues make a request fail that names no queue.
-func (c *call) joinAll() {
-	s := c.server
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	inProcess := fault.CallOf(c.Context()) != nil
-	if !s.observed && !inProcess {
-		return // outside of tests, there can be thousands of queues
-	}
-	byName := make(map[string][]fault.Observer)
-	for name, q := range s.queues {
-		if observers := fault.Observers(q); observers != nil {
-			byName[name] = observers
-		}
+// observers returns the observers of all queues, in the order of the queues' names.
+func (s *Server) observers() []fault.Observer {
+	if !fault.Observing() {
+		return nil // a server in production can have thousands of queues
 	}
 	var all []fault.Observer
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		all = append(all, byName[name]...)
+	for _, q := range s.Queues() {
+		all = append(all, fault.Observers(q)...)
 	}
-	c.Request = c.WithContext(s.plan.Join(c.Context(), c.operation, all, nil))
+	return all
+}
+
+// joinAll lets the observers of all queues make a request fail that names no queue.
+func (c *call) joinAll() {
+	observers := c.server.observers()
+	if observers != nil {
+		c.Request = c.WithContext(c.server.plan.Join(c.Context(), c.operation, observers, nil))
+	}
 }
 
 // describe returns an input in the types of package memsqs, and the ids of its entries.
