@@ -2,7 +2,9 @@ package memsqstest_test
 
 import (
 	"context"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,4 +134,119 @@ func TestPurgeWithoutAnswerBlocksNoOtherCall(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Contains(t, get(t.Context(), client, "http://localhost?Action=ListQueues"), "/queue")
 	})
+}
+
+func TestNilFailureLetsCallsPass(t *testing.T) {
+	type rule struct {
+		n         int
+		operation string
+		failure   error
+	}
+	const single, batch = "SendMessage", "SendMessageBatch"
+	broken, slow := memsqstest.Code("InternalError"), memsqstest.Slow(time.Second)
+
+	// Each word of want is a call, and each letter an entry: passes, fails, or is slow.
+	for name, tt := range map[string]struct {
+		rules []rule
+		want  string
+	}{
+		"third call":          {[]rule{{2, single, nil}, {1, single, broken}}, "p p f p"},
+		"in turns":            {[]rule{{1, single, broken}, {1, single, nil}, {1, single, broken}}, "f p f p"},
+		"second entry":        {[]rule{{1, single, nil}, {1, single, broken}}, "pfp p"},
+		"across batches":      {[]rule{{3, single, nil}, {1, single, broken}}, "pp pf"},
+		"second batch":        {[]rule{{1, batch, nil}, {1, batch, broken}}, "pp p ff pp"},
+		"any operation":       {[]rule{{1, "", nil}, {1, "", broken}}, "pp ff pp"},
+		"earlier entry fails": {[]rule{{1, single, broken}, {1, batch, nil}, {1, single, broken}}, "fp fp"},
+		"other operation":     {[]rule{{1, "DeleteMessage", nil}, {1, single, broken}}, "f p"},
+		"later delay":         {[]rule{{1, single, broken}, {1, single, nil}, {1, single, slow}}, "f p s p"},
+		"earlier delay":       {[]rule{{1, single, slow}, {1, single, nil}, {1, single, broken}}, "s f p"},
+		"none":                {[]rule{{0, single, nil}, {1, single, broken}}, "f p"},
+	} {
+		t.Run(name, inBubble(func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			for _, r := range tt.rules {
+				q.Fail(r.n, r.operation, r.failure)
+			}
+			var got []string
+			for call := range strings.FieldsSeq(tt.want) {
+				got = append(got, sendEntries(t, q, len(call)))
+			}
+			require.Equal(t, tt.want, strings.Join(got, " "))
+			q.CheckWarnings()
+		}))
+	}
+}
+
+// sendEntries sends one message or a batch. It returns a letter for each message: p if it passes, f
+// if it fails, and s if it is slow.
+func sendEntries(t *testing.T, q *memsqstest.Queue, n int) string {
+	in := memsqs.SendInput{Body: "a"}
+	start := time.Now()
+	results := make([]memsqs.SendResult, n)
+	if n == 1 {
+		results[0], _ = q.Send(t.Context(), in)
+	} else {
+		sent, _ := q.SendBatch(t.Context(), slices.Repeat([]memsqs.SendInput{in}, n))
+		copy(results, sent)
+	}
+	letters := ""
+	for _, r := range results {
+		switch {
+		case r.MessageID == "":
+			letters += "f"
+		case time.Since(start) > 0:
+			letters += "s"
+		default:
+			letters += "p"
+		}
+	}
+	return letters
+}
+
+func TestNilFailureLetsPollsPass(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{WaitTime: 20 * time.Second})
+		q.Fail(1, "ReceiveMessage", nil)
+		q.Fail(1, "ReceiveMessage", memsqstest.AbandonedPoll)
+		for abandoned := range 2 {
+			q.Receive(leaveAfter(t, time.Second), memsqs.ReceiveInput{})
+			require.Equal(t, abandoned, q.Stats().Waiting)
+		}
+	})
+}
+
+func TestNilFailureLetsRequestsPass(t *testing.T) {
+	const topic = "&TopicArn=arn:aws:sns:us-east-1:000000000000:news"
+	for _, action := range []string{"SendMessage&MessageBody=a", "GetQueueAttributes", "PurgeQueue", "Publish&Message=a" + topic} {
+		operation, _, _ := strings.Cut(action, "&")
+		e, call := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+		call("CreateTopic&Name=news")
+		q := memsqstest.Watch(t, e.NewQueue(memsqs.Config{}))
+		for _, fail := range []func(int, string, error) func(){q.Fail, e.Server.Fail} {
+			fail(1, operation, nil)
+			fail(1, operation, memsqstest.Code("Second"))
+			require.NotContains(t, call(action+"&QueueUrl=queue"), "Error", operation)
+			require.Contains(t, call(action+"&QueueUrl=queue"), "Second", operation)
+
+			stop := fail(-1, operation, nil)
+			fail(1, operation, memsqstest.Code("Later"))
+			require.NotContains(t, call(action+"&QueueUrl=queue"), "Error", operation)
+			require.NotContains(t, call(action+"&QueueUrl=queue"), "Error", operation)
+			stop()
+			require.Contains(t, call(action+"&QueueUrl=queue"), "Later", operation)
+		}
+	}
+}
+
+func TestFailRandomlyNeedsAFailure(t *testing.T) {
+	output := failure(t, func(t testing.TB) { memsqstest.NewQueue(t, memsqs.Config{}).FailRandomly(1, 0.5, "", nil) })
+	require.Contains(t, output, "there is no failure")
+	require.Panics(t, func() { sqshttp.NewServer(sqshttp.Options{}).FailRandomly(1, 0.5, "", nil) })
+}
+
+func TestFailTakesAnyError(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	q.Fail(1, "SendMessage", io.ErrClosedPipe)
+	_, err := memsqstest.HTTPClient(t, q).Get("http://localhost/queue?Action=SendMessage&MessageBody=a")
+	require.ErrorIs(t, err, io.ErrClosedPipe)
 }

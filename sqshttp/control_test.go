@@ -89,3 +89,16 @@ func TestHealthChecksOfOtherServers(t *testing.T) {
 	postForm(t, s, "/health", "Action=SendMessage&MessageBody=m")
 	require.Equal(t, 1, s.Queue("health").Stats().Messages)
 }
+
+func TestControlLetsCallsPass(t *testing.T) {
+	s := newServer(t, Options{Control: true})
+	for _, wrong := range []string{"pass=-1&error=OverLimit", "pass=5&operation=SendMessage&error=Empty"} {
+		status, _ := control(t, s, "POST", "fail?"+wrong)
+		require.Equal(t, http.StatusBadRequest, status, wrong)
+	}
+	control(t, s, "POST", "fail?operation=SendMessage&pass=2&count=1&error=OverLimit")
+	send(t, s, "q", "first", "second")
+	code, _ := refusal(t, s, "SendMessage", in{"QueueUrl": "q", "MessageBody": "third"})
+	require.Equal(t, "OverLimit", code)
+	send(t, s, "q", "fourth")
+}

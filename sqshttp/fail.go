@@ -17,25 +17,30 @@ import (
 //
 //	server.Fail(2, "SendMessage", &types.RequestThrottled{})
 //
-// The failure is an error type of the AWS SDK, or a failure of package memsqstest. [Server.Do] returns any other error
-// as it is; a client on the network gets status 503.
+// The failure can be any error. Clients get an error type of the AWS SDK, or a failure of package
+// memsqstest, as if it came from SQS. [Server.Do] returns any other error as it is; a client on the
+// network gets status 503.
+//
+// A nil failure lets n calls, or n entries of batches, pass before the server's later failures
+// apply. Use it to fail the second call.
 //
 // To make the calls of only one queue fail, use memsqstest.Queue.Fail. A call with
 // memsqstest.NoAnswer waits until its client leaves, or until [Server.Reset].
 //
 // Fail panics if SQS has no such operation.
 func (s *Server) Fail(n int, operation string, failure error) (stop func()) {
-	return s.fail(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1})
+	return mustPlan(s.plan.Add(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1}))
 }
 
 // FailRandomly makes a share of all calls of an operation fail, until stop is called. An empty operation means all. The same
-// seed makes the same calls fail. FailRandomly panics if SQS has no such operation, or if the share is not 0 to 1.
+// seed makes the same calls fail. FailRandomly panics if SQS has no such operation, if the share is
+// not 0 to 1, or if the failure is nil.
 func (s *Server) FailRandomly(seed uint64, share float64, operation string, failure error) (stop func()) {
-	return s.fail(fault.Rule{Operation: operation, Failure: failure, Count: -1, Share: share, Seed: seed})
+	return mustPlan(s.plan.AddRandom(seed, share, operation, failure))
 }
 
-func (s *Server) fail(r fault.Rule) (stop func()) {
-	stop, err := s.plan.Add(r)
+// mustPlan panics if a rule was refused.
+func mustPlan(stop func(), err error) func() {
 	if err != nil {
 		panic("sqshttp: " + err.Error())
 	}
@@ -57,6 +62,14 @@ func (s *Server) failFor(query url.Values) error {
 		}
 		return err
 	})
+	pass := fault.Rule{Operation: r.Operation, Share: 1}
+	parse("pass", "0 or a positive number", func(value string) (err error) {
+		pass.Count, err = strconv.Atoi(value)
+		if pass.Count < 0 {
+			return strconv.ErrRange
+		}
+		return err
+	})
 	parse("share", "a number from 0 to 1", func(value string) (err error) {
 		r.Share, err = strconv.ParseFloat(value, 64)
 		return err
@@ -73,10 +86,18 @@ func (s *Server) failFor(query url.Values) error {
 	if err == nil && r.Failure == fault.Code("") {
 		err = errors.New("error is missing; it must be the code of an error of SQS, as in RequestThrottled")
 	}
-	if err == nil {
-		_, err = s.plan.Add(r)
+	if err != nil {
+		return err
 	}
-	return err
+	stop, err := s.plan.Add(pass)
+	if err != nil {
+		return err
+	}
+	if _, err := s.plan.Add(r); err != nil {
+		stop()
+		return err
+	}
+	return nil
 }
 
 // injectedError returns SQS's error for a failure that a test has asked for, and other errors as they are.

@@ -9,9 +9,9 @@ import (
 )
 
 // poll receives from the queue. With [AbandonedPoll], the receive goes on after ctx is done.
-func (q *Queue) poll(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
-	deciders := q.plan.deciders(ctx, q.note)
-	mayOutliveClient := ctx.Err() == nil && slices.ContainsFunc(deciders, decider.mayAbandon) && q.waitTime(in) > 0
+func (q *Queue) poll(ctx context.Context, deciders []decider, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	mayAbandon := func(d decider) bool { return d.mayAbandon() }
+	mayOutliveClient := ctx.Err() == nil && slices.ContainsFunc(deciders, mayAbandon) && q.waitTime(in) > 0
 	if !mayOutliveClient {
 		return q.anyQueue.Receive(ctx, in)
 	}
@@ -33,7 +33,7 @@ func (q *Queue) poll(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Mess
 	}
 
 	for _, d := range deciders {
-		if d.plan.abandons() {
+		if d.abandons() {
 			d.tell("ReceiveMessage", AbandonedPoll)
 			return nil, ctx.Err()
 		}
@@ -47,18 +47,17 @@ func (q *Queue) poll(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Mess
 }
 
 // mayAbandon reports whether a rule still asks for [AbandonedPoll].
-func (d decider) mayAbandon() bool {
-	p := d.plan
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.rules, (*Rule).mayAbandon)
+func (d *decider) mayAbandon() bool {
+	d.plan.mu.Lock()
+	defer d.plan.mu.Unlock()
+	return slices.ContainsFunc(d.rules(), (*Rule).mayAbandon)
 }
 
 // abandons decides whether a poll goes on, now that its client has left.
-func (p *Plan) abandons() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, r := range p.rules {
+func (d *decider) abandons() bool {
+	d.plan.mu.Lock()
+	defer d.plan.mu.Unlock()
+	for _, r := range d.rules() {
 		if r.mayAbandon() && r.hits("ReceiveMessage") {
 			return true
 		}

@@ -7,14 +7,27 @@ import (
 
 // This file lets the plans of test queues decide about requests that never reach their methods.
 
-// A decider is a plan that decides about a call.
+// A decider is a plan that decides about one call.
 type decider struct {
 	plan      *Plan
 	note      func(operation string, failure error) // can be nil
 	namedOnly bool                                  // rules without an operation do not apply
+
+	// pass is the rule without a failure that the call has reached, or nil. Later rules apply neither
+	// to the entries of the call nor to the rest of its poll.
+	pass *Rule
 }
 
-func (d decider) tell(operation string, failure error) {
+// rules returns the rules that can apply to the call. d.plan.mu must be held.
+func (d *decider) rules() []*Rule {
+	i := slices.Index(d.plan.rules, d.pass)
+	if i < 0 {
+		return d.plan.rules
+	}
+	return d.plan.rules[:i]
+}
+
+func (d *decider) tell(operation string, failure error) {
 	if d.note != nil {
 		d.note(operation, failure)
 	}
@@ -39,7 +52,7 @@ func (p *Plan) Join(ctx context.Context, operation string, observers, direct []O
 			continue
 		}
 		if plan := o.Plan(); plan != nil {
-			joined = append(joined, decider{plan, o.Failed, !isMethod})
+			joined = append(joined, decider{plan: plan, note: o.Failed, namedOnly: !isMethod})
 		}
 	}
 	if joined == nil {
@@ -48,7 +61,7 @@ func (p *Plan) Join(ctx context.Context, operation string, observers, direct []O
 	return context.WithValue(ctx, joinKey{p}, joined)
 }
 
-// deciders returns p and the plans that have joined it.
+// deciders returns new deciders for a call: p, and the plans that have joined it.
 func (p *Plan) deciders(ctx context.Context, note func(string, error)) []decider {
 	joined, _ := ctx.Value(joinKey{p}).([]decider)
 	return append([]decider{{plan: p, note: note}}, joined...)

@@ -75,8 +75,8 @@ func CheckNamesQueue(operation string) error {
 
 // A Rule makes some calls fail.
 type Rule struct {
-	Operation string // empty means all operations
-	Failure   error
+	Operation string  // empty means all operations
+	Failure   error   // nil lets the calls pass: later rules do not apply to them
 	Count     int     // how many calls; negative means all
 	Share     float64 // of the calls, chosen with Seed; 1 means each call
 	Seed      uint64
@@ -109,13 +109,19 @@ type Plan struct {
 	hanging map[chan struct{}]bool // see HangUp
 }
 
+// AddRandom adds a rule that makes a share of all calls fail.
+func (p *Plan) AddRandom(seed uint64, share float64, operation string, failure error) (stop func(), err error) {
+	if failure == nil {
+		return nil, errors.New("there is no failure; it must be an error of SQS or one of package memsqstest")
+	}
+	return p.Add(Rule{Operation: operation, Failure: failure, Count: -1, Share: share, Seed: seed})
+}
+
 // Add adds a rule. Earlier rules come first. Call stop to remove the rule.
 func (p *Plan) Add(r Rule) (stop func(), err error) {
 	kind, _ := r.Failure.(Kind)
 	onlyReceive := slices.Contains([]Kind{Empty, Duplicate, Reorder, AbandonedPoll}, kind)
 	switch {
-	case r.Failure == nil:
-		return nil, errors.New("there is no failure; it must be an error of SQS or one of package memsqstest")
 	case r.Operation != "" && !slices.Contains(operations, r.Operation):
 		return nil, fmt.Errorf("the operation is %q; it must be one of %s", r.Operation, strings.Join(operations, ", "))
 	case onlyReceive && r.Operation != "" && r.Operation != "ReceiveMessage":
@@ -154,7 +160,7 @@ func (p *Plan) Unused() []string {
 	defer p.mu.Unlock()
 	var all []string
 	for _, r := range p.rules {
-		if r.Count > 0 {
+		if r.Count > 0 && r.Failure != nil {
 			all = append(all, r.Operation)
 		}
 	}
@@ -162,14 +168,21 @@ func (p *Plan) Unused() []string {
 }
 
 // next decides about a call: it takes longer by delay, and then fails unless failure is nil.
-func (d decider) next(operation string) (delay time.Duration, failure error) {
+func (d *decider) next(operation string) (delay time.Duration, failure error) {
 	p := d.plan
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, r := range p.rules {
+	for _, r := range d.rules() {
 		applies := r.Operation == operation || r.Operation == "" && !d.namedOnly
 		if r.Count == 0 || !applies {
 			continue
+		}
+		if r.Failure == nil {
+			if failure == nil {
+				r.hits(operation)
+			}
+			d.pass = r
+			break
 		}
 		if r.Failure == AbandonedPoll {
 			continue // is decided when the client leaves
