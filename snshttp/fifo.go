@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/internal/rule"
 )
 
 // A sequencer gives all queues of a FIFO topic the same order.
@@ -50,8 +53,10 @@ func (c *call) fanOutInOrder(t *topic, all []*publication) (err error) {
 		key := dedupKey{f, sha256.Sum256([]byte(id))}
 		if i := slices.Index(keys, key); i >= 0 {
 			p.receipt = fresh[i].receipt
+			c.noteDuplicate(t, p)
 		} else if first, ok := c.recent.get(key); ok {
 			p.receipt = first
+			c.noteDuplicate(t, p)
 		} else {
 			f.last = max(f.last+1, now.UnixMicro()) // so that the numbers grow across restarts
 			p.SequenceNumber = fmt.Sprintf("1%019d", f.last)
@@ -67,6 +72,19 @@ func (c *call) fanOutInOrder(t *topic, all []*publication) (err error) {
 	}
 	f.pending, err = c.deliverAll(deliveries)
 	return err
+}
+
+// noteDuplicate tells the tests that watch the queues of t that it drops p.
+func (c *call) noteDuplicate(t *topic, p *publication) {
+	if !fault.Observing() {
+		return
+	}
+	for _, s := range t.subscriptions {
+		q := c.host.Queue(s.queue)
+		if q != nil {
+			fault.Note(q, "topic %s drops %s as a duplicate: it has had the deduplication id %q", t.name, rule.Clip(p.Body), p.DeduplicationID)
+		}
+	}
 }
 
 // dedupWindow is how long a topic remembers a deduplication id.

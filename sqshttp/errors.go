@@ -66,13 +66,17 @@ func (c *errorCode) errorf(format string, args ...any) *apiError {
 			args[i] = strings.ToValidUTF8(s[:2000], "") + "..."
 		}
 	}
-	return &apiError{c, fmt.Sprintf(format, args...)}
+	return &apiError{errorCode: c, message: fmt.Sprintf(format, args...)}
 }
 
 // An apiError is the answer to a call that is refused.
 type apiError struct {
 	*errorCode
 	message string
+
+	// unknownURL is the URL or the name for which the server has no queue, or nil. The message of
+	// SQS does not tell it, so the logs must.
+	unknownURL *string
 }
 
 func (e *apiError) Error() string { return e.code + ": " + e.message }
@@ -95,7 +99,7 @@ func (c *call) refusal(err error) *apiError {
 		return invalidParameterValue.errorf("%v", e)
 	}
 	if e, ok := errors.AsType[*query.Error](err); ok {
-		return &apiError{&errorCode{code: e.Code, status: e.Status}, e.Message}
+		return &apiError{errorCode: &errorCode{code: e.Code, status: e.Status}, message: e.Message}
 	}
 	refused, _ := errors.AsType[*apiError](err)
 	return refused
@@ -103,11 +107,11 @@ func (c *call) refusal(err error) *apiError {
 
 // ruleError returns SQS's error for a broken rule. In a batch, prefix names the entry.
 func ruleError(b *rule.Broken, prefix string) *apiError {
-	return &apiError{[...]*errorCode{
+	return &apiError{errorCode: [...]*errorCode{
 		rule.Invalid: invalidParameterValue, rule.Missing: missingParameter,
 		rule.NotFIFO: invalidParameterValue, rule.Contents: invalidMessageContents,
 		rule.BatchEmpty: emptyBatchRequest, rule.BatchTooMany: tooManyEntries, rule.BatchTooLong: batchRequestTooLong,
-	}[b.Code], b.Text(prefix)}
+	}[b.Code], message: b.Text(prefix)}
 }
 
 func missing(parameter string) *apiError {

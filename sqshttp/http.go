@@ -179,7 +179,13 @@ func (c *call) answer() (*http.Response, error) {
 	if err != nil && r.Context().Err() == nil { // such as a disk that is full
 		level = slog.LevelWarn
 	}
-	s.opts.Logger.Log(r.Context(), level, "request", "id", c.id, "operation", c.operation, "took", time.Since(start), "result", result)
+	attrs := []slog.Attr{slog.String("id", c.id), slog.String("operation", c.operation)}
+	if refused != nil && refused.unknownURL != nil {
+		attrs = append(attrs, slog.String("queue_url", *refused.unknownURL))
+		c.noteUnknown(*refused.unknownURL)
+	}
+	attrs = append(attrs, slog.Duration("took", time.Since(start)), slog.String("result", result))
+	s.opts.Logger.LogAttrs(r.Context(), level, "request", attrs...)
 	if c.query {
 		return c.queryResponse(out, refused), err
 	}

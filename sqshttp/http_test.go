@@ -159,3 +159,10 @@ func BenchmarkDo(b *testing.B) {
 		})
 	}
 }
+
+func TestLogNamesTheUnknownQueue(t *testing.T) {
+	var log strings.Builder
+	s := newServer(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	refusal(t, s, "PurgeQueue", in{"QueueUrl": "http://sqs.test/1/made-up"})
+	require.Contains(t, log.String(), "queue_url=http://sqs.test/1/made-up ")
+}

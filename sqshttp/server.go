@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -29,7 +30,8 @@ type Options struct {
 	Clock memsqs.Clock
 
 	// Logger logs requests: at level Warn if the server could not finish them, at level Info if it
-	// refused them, and otherwise at level Debug. Nil means no log. Package snshttp warns here of
+	// refused them, and otherwise at level Debug. Nil means no log. If a request finds no queue, the
+	// attribute "queue_url" has the URL or the name that it asked for. Package snshttp warns here of
 	// messages that a topic cannot deliver.
 	Logger *slog.Logger
 
@@ -233,7 +235,9 @@ func (c *call) find(url string) (*queue, error) {
 	if q := c.server.find(url[strings.LastIndex(url, "/")+1:]); q != nil {
 		return q, nil
 	}
-	return nil, c.noQueue()
+	refused := c.noQueue()
+	refused.unknownURL = new(fmt.Sprintf("%.500s", url))
+	return nil, refused
 }
 
 // findForMessages is find for the operations on messages, which do not hold s.mu.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/internal/query"
 	"github.com/memsqs/memsqs/internal/service"
 )
@@ -22,7 +24,7 @@ func (s *Server) Mount(sns service.Service) error {
 		Relaxed:      s.opts.Relaxed,
 		Now:          s.now,
 		Plan:         &s.plan,
-		Queue:        s.Queue,
+		Queue:        s.subscribedQueue,
 		Save:         s.saveSNS,
 		CheckMemory:  s.checkMemory,
 		MaxResources: s.limit(memoryPerQueue),
@@ -31,6 +33,17 @@ func (s *Server) Mount(sns service.Service) error {
 		return errors.New("sqshttp: the server already serves topics")
 	}
 	return s.restoreSNS()
+}
+
+// subscribedQueue returns a queue for the deliveries of a topic, or nil.
+func (s *Server) subscribedQueue(name string) memsqs.AnyQueue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := s.find(name)
+	if q == nil {
+		return nil
+	}
+	return fault.Observed(q.AnyQueue, q.observers)
 }
 
 // mounted returns the service that Mount has added, or nil.

@@ -84,6 +84,14 @@ func (c *call) joinAll() {
 	}
 }
 
+// noteUnknown tells all observers that the request has found no queue, because it may have been
+// meant for any of theirs.
+func (c *call) noteUnknown(url string) {
+	for _, o := range c.server.observers() {
+		o.Note("%s finds no queue for %q", c.operation, url)
+	}
+}
+
 // describe returns an input in the types of package memsqs, and the ids of its entries.
 func (c *call) describe(in any) (r fault.Record, ids []string) {
 	r.Operation = c.operation

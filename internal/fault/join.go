@@ -3,6 +3,8 @@ package fault
 import (
 	"context"
 	"slices"
+
+	"github.com/memsqs/memsqs"
 )
 
 // This file lets the plans of test queues decide about requests that never reach their methods.
@@ -59,6 +61,18 @@ func (p *Plan) Join(ctx context.Context, operation string, observers, direct []O
 		return ctx
 	}
 	return context.WithValue(ctx, joinKey{p}, joined)
+}
+
+// Observed returns q for calls that are no request for it, such as the deliveries of a topic. The
+// observers of q list these calls and can make them fail. The observers in direct do so anyway.
+func Observed(q memsqs.AnyQueue, direct []Observer) memsqs.AnyQueue {
+	for _, o := range Observers(q) {
+		plan := o.Plan()
+		if plan != nil && !slices.Contains(direct, o) {
+			q = NewQueue(q, plan, o)
+		}
+	}
+	return q
 }
 
 // deciders returns new deciders for a call: p, and the plans that have joined it.
