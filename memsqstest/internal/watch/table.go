@@ -21,6 +21,9 @@ const (
 	laterBody = 48
 )
 
+// indent leads to the last column, for a text with several lines.
+var indent = strings.Repeat(" ", 9+2+11+2)
+
 // String returns the events as a table, followed by the current state of the queue.
 func (l *Log) String() string {
 	l.mu.Lock()
@@ -45,6 +48,7 @@ func (l *Log) String() string {
 		}
 		shown[e.id] = true
 		row := fmt.Sprintf("%9s  %-11s  %s", Short(e.at), e.Event, e.text(limit, l.queue.FIFO()))
+		row = strings.ReplaceAll(row, "\n", "\n"+indent)
 		b.WriteString(strings.TrimRight(row, " ") + "\n")
 	}
 	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
@@ -137,4 +141,24 @@ func Short(d time.Duration) string {
 		s = strings.TrimSuffix(s, "0m")
 	}
 	return s
+}
+
+// MarkShown records that l has been printed. The other logs of the queue are then redundant if they
+// have no further changes.
+func (l *Log) MarkShown() {
+	changes := l.ChangeCount()
+	for _, other := range Logs(l.queue) {
+		other.mu.Lock()
+		if other.changes == changes {
+			other.shownAt = &changes
+		}
+		other.mu.Unlock()
+	}
+}
+
+// WasShown reports whether all changes in l have been printed; see [Log.MarkShown].
+func (l *Log) WasShown() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.shownAt != nil && *l.shownAt == l.changes
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/internal/rule"
 )
 
@@ -58,9 +59,9 @@ type slips struct {
 	warnings []string
 }
 
-// Warn adds a warning to the log, and to the result of [Queue.SlipWarnings].
+// Warn adds a warning to all logs of the queue, and to the result of [Queue.SlipWarnings].
 func (q *Queue) Warn(warning string) {
-	q.Log.Note("%s", warning)
+	fault.Note(q, "%s", warning)
 	q.slips.mu.Lock()
 	defer q.slips.mu.Unlock()
 	if !slices.Contains(q.slips.warnings, warning) {
