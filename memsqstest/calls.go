@@ -41,7 +41,8 @@ type Call struct {
 //
 // The list has each request that names the queue, even if SQS refuses it. It also has the calls of
 // the queue's methods for the same operations, such as Send, and the deliveries of topics. It omits
-// [Queue.Put], [Queue.PutGroup], [Queue.PutMessage] and [Take].
+// [Queue.Put], [Queue.PutGroup], [Queue.PutMessage] and [Take]. For a result of [Watch], the list
+// starts at Watch, so call that before the program starts.
 //
 // Calls ends the test if no such operation names a queue, or if there were over 100,000 calls.
 func (q *Queue) Calls(operations ...string) []Call {

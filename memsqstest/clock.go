@@ -3,6 +3,7 @@ package memsqstest
 import (
 	"context"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/memsqs/memsqs"
@@ -40,7 +41,8 @@ func (e *Endpoint) runClock(ctx context.Context) {
 		last = last.Add(passed)
 		e.clock.Advance(passed)
 		quiet += min(passed, 4*tick) // on a busy machine, the program has not had that time either
-		if n := e.changeCount(); n != changes || e.handlers.Load() > 0 || e.skip(quiet) {
+		n := e.changeCount()
+		if n != changes || e.handlerRuns() || e.skip(quiet) {
 			changes, quiet = n, 0
 		}
 	}
@@ -80,11 +82,9 @@ func (e *Endpoint) advance(d time.Duration, reason string) {
 		if q.endpoint != e {
 			continue
 		}
-		for _, j := range q.Config().Journals {
-			if l, ok := j.(*watch.Log); ok { // a test can watch the queue again
-				l.Skipped.Store(true)
-				l.Note("the clock skips %s, because %s", watch.Short(d), reason)
-			}
+		for _, l := range watch.Logs(q) {
+			l.Skipped.Store(true)
+			l.Note("the clock skips %s, because %s", watch.Short(d), reason)
 		}
 	}
 	e.clock.Advance(d)
@@ -109,21 +109,41 @@ func (e *Endpoint) changeCount() (n int) {
 	return n
 }
 
+// handlerRuns reports whether a handler of the checker or of RunLambda is running.
+func (e *Endpoint) handlerRuns() bool {
+	if e.handlers.Load() > 0 {
+		return true
+	}
+	hasHandlers := func(l *watch.Log) bool { return l.Handlers.Load() > 0 }
+	return slices.ContainsFunc(e.allQueues(), func(q *Queue) bool {
+		return q.endpoint == e && slices.ContainsFunc(watch.Logs(q), hasHandlers)
+	})
+}
+
+// waitForProgram is wait for work that the program does in real time. A skip of the clock does not
+// bring that work nearer, so waitForProgram does not give up before realTime has passed too.
+func (e *Endpoint) waitForProgram(t testing.TB, onClock, realTime time.Duration, done func() bool) bool {
+	start := time.Now()
+	return e.wait(t, onClock, done) || waitInRealTime(realTime-time.Since(start), done)
+}
+
 // wait waits until done returns true, and reports whether it did so in the given time on the clock.
-func (e *Endpoint) wait(within time.Duration, done func() bool) bool {
+func (e *Endpoint) wait(t testing.TB, within time.Duration, done func() bool) bool {
 	if e.clock == nil {
 		return waitInRealTime(within, done)
 	}
 	start, changed, changes := e.clock.Now(), time.Now(), 0
 	for !done() {
-		if n := e.changeCount(); n != changes || e.handlers.Load() > 0 {
+		n := e.changeCount()
+		if n != changes || e.handlerRuns() {
 			changes, changed = n, time.Now()
 		}
 		if e.clock.Now().Sub(start) > within {
 			return false
 		}
-		if limit := stall + time.Duration(e.handlerTime.Load()); time.Since(changed) > limit {
-			e.test().Logf("no message has changed for %v of real time, so the test does not wait any longer", limit)
+		limit := stall + time.Duration(e.handlerTime.Load())
+		if time.Since(changed) > limit {
+			t.Logf("no message has changed for %v of real time, so the test does not wait any longer", limit)
 			return false
 		}
 		time.Sleep(tick)
@@ -142,9 +162,6 @@ func waitInRealTime(within time.Duration, done func() bool) bool {
 
 // holdClock keeps the queue's clock from skipping until release is called.
 func (q *Queue) holdClock() (release func()) {
-	if q.endpoint == nil {
-		return func() {}
-	}
-	q.endpoint.handlers.Add(1)
-	return func() { q.endpoint.handlers.Add(-1) }
+	q.watch.Log.Handlers.Add(1)
+	return func() { q.watch.Log.Handlers.Add(-1) }
 }

@@ -1,8 +1,15 @@
 package memsqstest_test
 
 import (
+	"context"
+	"crypto/rand"
+	"encoding/xml"
+	"fmt"
 	"net/http"
+	neturl "net/url"
 	"os"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -115,4 +122,130 @@ func TestLogShowsEachSkip(t *testing.T) {
 		t.Error("the message has come back")
 	})
 	require.Regexp(t, `(?s)the clock skips 59m.*timed out.*the clock skips 59m.*timed out.*set ServeOptions.LikeContainer`, output)
+}
+
+// consume deletes the messages of a queue, except those with the body "poison", until ctx is done.
+func consume(ctx context.Context, url string) {
+	for ctx.Err() == nil {
+		var m struct {
+			Body   string `xml:"ReceiveMessageResult>Message>Body"`
+			Handle string `xml:"ReceiveMessageResult>Message>ReceiptHandle"`
+		}
+		answer := get(ctx, new(http.Client), url+"?Action=ReceiveMessage&WaitTimeSeconds=20")
+		if xml.Unmarshal([]byte(answer), &m) != nil || m.Body == "" {
+			time.Sleep(10 * time.Millisecond)
+		} else if m.Body != "poison" {
+			get(ctx, new(http.Client), url+"?Action=DeleteMessage&ReceiptHandle="+neturl.QueryEscape(m.Handle))
+		}
+	}
+}
+
+// tableTest runs a table test twice on one endpoint, as -count 2 does. Its first subtest fails, and
+// leaves a message and a failure behind. Only that subtest may fail, and only it may print a log.
+func tableTest(t *testing.T, queueName func(*testing.T, *memsqstest.Endpoint) string) {
+	output := inProcess(t, false, func() {
+		endpoint, _ := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+		for _, round := range []string{"first", "second"} {
+			t.Run(round, func(t *testing.T) {
+				for _, body := range []string{"poison", "order-1", "order-2"} {
+					t.Run(body, func(t *testing.T) {
+						name := queueName(t, endpoint)
+						q := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: name}))
+						go consume(t.Context(), endpoint.QueueURL(name))
+						q.Put(body)
+						q.Wait(time.Minute, body, memsqs.EventReceived)
+						if body == "poison" {
+							q.Fail(-1, "", memsqstest.Code("ServiceUnavailable"))
+							q.WaitEmpty(time.Millisecond)
+						}
+						q.WaitEmpty(time.Minute)
+						require.Len(t, q.Calls("DeleteMessage"), 1)
+						fmt.Println("passed:", t.Name())
+					})
+				}
+			})
+		}
+	})
+	var failed []string
+	for _, match := range regexp.MustCompile(`--- FAIL: \w+/(\S+/\S+)`).FindAllStringSubmatch(output, -1) {
+		failed = append(failed, match[1])
+	}
+	require.Equal(t, []string{"first/poison", "second/poison"}, failed, output)
+	require.Equal(t, 4, strings.Count(output, "passed:"), output)
+	require.Equal(t, 2, strings.Count(output, "what happened"), output)
+	require.Equal(t, 2, strings.Count(output, "still has 1 messages"), output)
+	require.NotRegexp(t, `"order-\d"|panic|parent test|DATA RACE`, output)
+}
+
+func TestTableWithOwnNames(t *testing.T) {
+	tableTest(t, func(*testing.T, *memsqstest.Endpoint) string { return "orders-" + rand.Text() })
+}
+
+func TestParallelTableWithOwnNames(t *testing.T) {
+	tableTest(t, func(t *testing.T, _ *memsqstest.Endpoint) string {
+		t.Parallel()
+		return "orders-" + rand.Text()
+	})
+}
+
+func TestTableWithAFixedName(t *testing.T) {
+	tableTest(t, func(t *testing.T, e *memsqstest.Endpoint) string {
+		e.Reset(t)
+		return "orders"
+	})
+}
+
+func TestNameInUse(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{})
+	output := failure(t, func(t testing.TB) {
+		e.Reset(t)
+		e.NewQueue(memsqs.Config{Name: "orders"})
+		e.NewQueue(memsqs.Config{Name: "orders"})
+	})
+	require.Contains(t, output, `"orders"; append rand.Text() to the name, or call Endpoint.Reset`)
+}
+
+func TestLogShowsTheResetOfAnotherTest(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{})
+	output := failure(t, func(tb testing.TB) {
+		memsqstest.Watch(tb, e.NewQueue(memsqs.Config{}))
+		t.Run("other", func(t *testing.T) { e.Reset(t) })
+		tb.Error("wrong")
+	})
+	require.Contains(t, output, t.Name()+"/other calls Endpoint.Reset, which removes the queue")
+}
+
+// Package testing panics if a test logs after its end.
+func TestCloseLeavesTheQueueOfAnEndedTestAlone(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{})
+	var ended *recorder
+	output := failure(t, func(t testing.TB) {
+		ended = t.(*recorder)
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		require.NoError(t, e.Server.Add(q))
+		t.Error("wrong")
+	})
+	memsqstest.Watch(t, e.Server.Queue("queue")).Put("of a later test")
+	e.Close()
+	require.Equal(t, output, ended.output.String())
+}
+
+func TestEndpointPrintsWhatAWatchHasMissed(t *testing.T) {
+	output := failure(t, func(t testing.TB) {
+		q := memsqstest.Serve(t, memsqstest.ServeOptions{}).NewQueue(memsqs.Config{})
+		q.Put("before Watch")
+		memsqstest.Watch(t, q)
+		t.Error("wrong")
+	})
+	require.Contains(t, output, "before Watch")
+}
+
+func TestWatchedQueueCanBeADeadLetterQueue(t *testing.T) {
+	e, call := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+	dead := memsqstest.Watch(t, e.NewQueue(memsqs.Config{Name: "dead"}))
+	q := memsqstest.Watch(t, e.NewQueue(memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: 1}))
+	q.PutMessage(memsqs.Message{Body: "poison", ReceiveCount: 2})
+	call("ReceiveMessage&QueueUrl=queue")
+	require.Contains(t, call("ReceiveMessage&QueueUrl=dead"), "poison")
+	require.Equal(t, 1, dead.Count("poison", memsqs.EventArrived))
 }

@@ -43,6 +43,9 @@ func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client
 
 // ClientOf returns a client for the given queues. It can use their names as queue URLs. With a queue of package memsqstest, calls can
 // fail on demand. If a queue has no valid name, ClientOf ends the test.
+//
+// Unlike a mock, the client waits for messages. So a long poll of an empty queue takes its whole
+// wait time in real time, unless the test runs in a bubble of [memsqstest.Test].
 func ClientOf(t testing.TB, queues ...memsqs.AnyQueue) *sqs.Client {
 	t.Helper()
 	client := memsqstest.HTTPClient(t, queues...)
