@@ -104,7 +104,7 @@ func ExampleBatch() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for range 250 {
+	for range 300 {
 		if _, err := queue.Send(ctx, memsqs.SendInput{Body: "a row"}); err != nil {
 			log.Fatal(err)
 		}
@@ -117,7 +117,7 @@ func ExampleBatch() {
 	consumer := pubsub.Consumer{
 		Queue:       queue,
 		Concurrency: 100,
-		Handler:     pubsub.Batch(100, 50*time.Millisecond, insert),
+		Handler:     pubsub.Batch(100, time.Minute, insert), // a full batch does not wait
 	}
 	if err := consumer.Drain(ctx); err != nil {
 		log.Fatal(err)
@@ -125,7 +125,7 @@ func ExampleBatch() {
 	// Output:
 	// insert 100 rows
 	// insert 100 rows
-	// insert 50 rows
+	// insert 100 rows
 }
 
 // A message that can never be handled goes to the dead-letter queue at once.
