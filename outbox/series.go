@@ -47,6 +47,8 @@ func (s step) isAhead(now int64) bool {
 // A later call can change the queue, the message and the times. Each process counts from the last
 // time with its own next. So during a deploy both schedules apply, and then only the new one. A
 // series also recovers from a clock that was far ahead; the times that were sent early come again.
+// Repeat cannot tell that from a start with a clock that is behind, so such a start can add a run
+// to the series.
 //
 // To end a series, call [Box.Cancel] with the key "series:" and its name. [Box.Stats] lists the
 // series under that key.
@@ -56,6 +58,7 @@ func (s step) isAhead(now int64) bool {
 // Berlin: a cron library can leave out that day, or return both times.
 //
 // The message can have eight attributes, because it also gets [DueAttribute], and no DeduplicationID.
+// For a FIFO queue, set in.GroupID.
 func (b *Box) Repeat(ctx context.Context, name, queue string, in memsqs.SendInput, next func(time.Time) time.Time) error {
 	key := "series:" + name
 	switch err := cmp.Or(checkName("the name of a series", name), checkName("the key", key)); {
