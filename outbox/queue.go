@@ -11,6 +11,16 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
+// isInMemory reports whether q is known to lose its messages when the process exits.
+func isInMemory(q pubsub.Description) bool {
+	for _, j := range q.Config().Journals {
+		if _, ok := j.(memsqs.Syncer); ok {
+			return false
+		}
+	}
+	return q.Local != nil
+}
+
 // exceedsLimit reports whether q has no room for a message even when it is empty.
 func exceedsLimit(q pubsub.Description, in memsqs.SendInput) bool {
 	l := q.Config().Limit

@@ -41,6 +41,9 @@ func (r *relay) run(ctx context.Context) {
 	defer cancel()
 	defer r.release(dbCtx)
 
+	// A process that has exited without waiting for Run keeps its lease until it expires. Any later
+	// wait is for a process that is at work, and needs no log line.
+	logWaitUntil := time.Now().Add(r.opts.Lease)
 	for failures := 0; ctx.Err() == nil; {
 		if !wait(ctx, r.due, r.opts.Lease/10) { // keep the lease while more rows may follow
 			r.release(dbCtx)
@@ -52,7 +55,13 @@ func (r *relay) run(ctx context.Context) {
 		switch err := r.round(dbCtx, sendCtx); err {
 		case nil:
 			failures = 0
+			logWaitUntil = time.Time{}
 		case errLeased:
+			if start.Before(logWaitUntil) {
+				r.opts.Logger.Info("outbox: waiting for the lease of a queue; another process is sending to it, or has exited without waiting for Run",
+					"queue", r.name, "lease", r.opts.Lease)
+				logWaitUntil = time.Time{}
+			}
 			wait(ctx, nil, r.opts.Lease/10)
 			r.changed.notify()
 		default:

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"database/sql"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,10 +31,22 @@ var backoff = pubsub.Exponential(50*time.Millisecond, maxBackoff)
 // logs them if no other process sends them.
 //
 // When ctx is done, Run takes up to four seconds to finish its sends, and returns nil. Close the
-// queues and the database after that.
+// queues and the database after that. Wait for Run before the process exits, or the next process
+// may have to wait for the Lease to expire:
 //
-// Several processes can call Run. One of them at a time sends to each queue.
+//	ctx, stop := context.WithCancel(ctx)
+//	var running sync.WaitGroup
+//	running.Go(func() { box.Run(ctx) })
+//	defer running.Wait()
+//	defer stop()
+//
+// Run deletes a row as soon as the queue has its message. So it logs a warning if it ends while a
+// queue in memory still has messages.
+//
+// Several processes can call Run. One of them at a time sends to each queue. If Run has to wait for
+// the lease of a queue at its start, it logs that once.
 func (b *Box) Run(ctx context.Context) error {
+	defer b.warnOfMessagesInMemory()
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { b.prune(ctx) })
@@ -74,6 +88,21 @@ func (b *Box) Run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// warnOfMessagesInMemory logs each queue whose messages would be lost if the process exited.
+func (b *Box) warnOfMessagesInMemory() {
+	for _, name := range slices.Sorted(maps.Keys(b.queues)) {
+		q := b.queues[name]
+		if !isInMemory(q) {
+			continue
+		}
+		stats := q.Local.Stats()
+		if stats.Messages > 0 {
+			b.opts.Logger.Warn("outbox: Run has ended, and a queue in memory still has messages; they are lost unless they are handled before the process exits",
+				"queue", name, "messages", stats.Messages, "in_flight", stats.InFlight-stats.Retrying, "cure", "use a queue of package durable or Amazon SQS")
+		}
+	}
 }
 
 // poll notifies the queues that have due rows, and returns the time until the next look.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -264,4 +265,46 @@ func TestRoundWaitsOnceForALocalQueue(t *testing.T) {
 		time.Sleep(150 * time.Millisecond)
 		require.Zero(e, e.count("memsqs_outbox"))
 	})
+}
+
+func TestRunWarnsOfMessagesThatStayInMemory(t *testing.T) {
+	inBubble(t, func(e env) {
+		var log strings.Builder
+		plain, wrapped, handled, unknown := newQueue(), newFIFOQueue(), newQueue(), newQueue()
+		all := queues{"plain": plain, "wrapped": tracing{wrapped}, "handled": handled, "unknown": stamping{unknown}}
+		box := e.boxWith(outbox.Options{Queues: all, Logger: logTo(&log)})
+		for _, name := range []string{"plain", "plain", "plain", "wrapped", "handled", "unknown"} {
+			require.NoError(e, box.Send(ctx, e.db, name, message("x")))
+		}
+		stop := e.run(box)
+		e.consume(handled, func(context.Context, memsqs.Message) error { return nil })
+		e.awaitRows(0)
+		must(plain.Receive(ctx, memsqs.ReceiveInput{}))
+		synctest.Wait()
+		require.Empty(e, log.String())
+		stop()
+		require.Equal(e, 2, strings.Count(log.String(), "level=WARN"))
+		require.Contains(e, log.String(), `queue=plain messages=3 in_flight=1 cure="use a queue of package durable or Amazon SQS"`)
+		require.Contains(e, log.String(), "queue=wrapped messages=1 in_flight=0")
+	})
+}
+
+func TestOnlyAStartLogsItsWaitForALease(t *testing.T) {
+	for leasedAfter, lines := range map[time.Duration]int{0: 1, time.Minute: 0} {
+		inBubble(t, func(e env) {
+			var log strings.Builder
+			q := newQueue()
+			box := e.boxWith(outbox.Options{Queues: queues{"q": q}, PollInterval: time.Hour, Logger: logTo(&log)})
+			stop := e.run(box)
+			time.Sleep(leasedAfter)
+			for range 2 {
+				e.exec(`INSERT INTO memsqs_outbox_leases VALUES ('q', 'other', $1, $2)`, time.Now().UnixMicro(), time.Minute.Microseconds())
+				e.send(box, e.db, "x")
+				time.Sleep(2 * time.Minute)
+			}
+			stop()
+			require.Equal(e, 2, q.Stats().Messages)
+			require.Equal(e, lines, strings.Count(log.String(), `level=INFO msg="outbox: waiting for the lease`))
+		})
+	}
 }

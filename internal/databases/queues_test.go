@@ -69,6 +69,22 @@ func TestRowIsDeletedOnlyWhenItsMessageIsOnDisk(t *testing.T) {
 	require.Equal(t, 1, open(t, "sqlite", path).count("backlog"))
 }
 
+func TestRunDoesNotWarnOfMessagesInAFileOrOnSQS(t *testing.T) {
+	e := onSQLite(t)
+	store := must(durable.Open(filepath.Join(t.TempDir(), "queues.db"), durable.Options{SyncInterval: time.Hour}))
+	t.Cleanup(func() { store.Close() })
+	inFile, behindSDK := must(store.Queue(memsqs.Config{Name: "q"})), must(memsqs.NewQueue(memsqs.Config{Name: "q"}))
+	for _, q := range []pubsub.Sender{inFile, wrapped{inFile}, awssqs.NewQueue(awssqstest.ClientOf(t, behindSDK), "q")} {
+		var log strings.Builder
+		box := e.boxWith(outbox.Options{Queues: queues{"q": q}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		e.send(box, e.db, "x")
+		stop := e.run(box)
+		e.awaitRows(0)
+		stop()
+		require.Empty(t, log.String())
+	}
+}
+
 // Unlike lib/pq, pgx prepares queries, so PostgreSQL keeps their plans.
 func TestSuddenBacklogIsNotReadInEachRound(t *testing.T) {
 	const rows = 15000
