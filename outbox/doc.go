@@ -3,12 +3,18 @@
 // database/sql, and with queues in memory, in a file and on Amazon SQS.
 //
 //	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": jobs}})
-//	go box.Run(ctx)
+//	ctx, stop := context.WithCancel(ctx)
+//	var running sync.WaitGroup
+//	running.Go(func() { box.Run(ctx) })
+//	defer running.Wait() // or the next start may wait ten seconds for a lease
+//	defer stop()
+//
 //	err = welcome.Send(ctx, box.Sender(tx, "jobs"), user) // sent if tx commits, and only then
 //
 // A send stores the message in a table. [Box.Run] moves it to its queue, and deletes the row when
-// the queue has the message. A queue in memory loses the message in a crash, so use package durable
-// or Amazon SQS for messages that must survive.
+// the queue has the message. A queue in memory loses the message when the process exits, even after
+// a graceful shutdown. So use package durable or Amazon SQS for messages that must survive. Replicas
+// need a queue that they share, because any of them can move a row.
 //
 //   - [Box.Sender] sends a typed job, [Box.Send] any message, and [Box.SendAll] many.
 //   - [Box.SenderAt] and [Box.SendAt] send later, and [Box.Cancel] takes such a message back.
@@ -80,13 +86,20 @@
 //     each copy is a new job. Remove that attribute before Once gets the message.
 //   - If follow-up jobs are forwarded outside Once and differ only in attributes, Once takes them
 //     all from one copy of their parent. So do not drop that copy.
-//   - A message with the attribute dead-letter-source is a job of that queue. Remove the attribute
-//     when you forward a message outside Once, or its subscribers share one effect. Once and
-//     [Box.Send] prevent that: they change its DataType to "String.parent".
+//   - A message with the attribute dead-letter-source counts as a dead letter of that queue, unless
+//     the DataType is "String.parent". Once, [Box.Send] and [pubsub.Topic] set that type, and so
+//     does a Consumer for a job that was redriven to its queue. If you forward a dead letter in
+//     another way, remove the attribute. Otherwise the job is skipped if it has taken effect in its
+//     source, and an effect in another queue also counts for the source.
 //   - A Box tells unnamed queues in its process apart. After a restart it can confuse them, and
 //     skip a job.
 //   - Without a Consumer, or behind a wrapper that has no Unwrap, the queue is unknown. Then call
 //     Once with another name for each subscriber.
+//   - Once knows an envelope from an unknown queue only by the message's ID. So each subscriber
+//     takes the job, but a job that is sent twice or redriven can take effect twice. For a queue
+//     without a name, that can happen after a restart.
+//   - Once forgets a job after the OnceRetention of [Options], even if its queue has the Retention
+//     [memsqs.Forever].
 //
 // # Time and order
 //

@@ -21,24 +21,37 @@ type effect struct {
 	chains []chain // the delivery is a duplicate unless all of them are new
 }
 
-// effectOf identifies a message that the named queue has delivered to the named handler.
+// effectOf identifies a message that a subscriber has delivered to the named handler.
 //
 // Release 0e868fe knows neither envelopes nor the sources of copied dead letters. For those, the
 // effect also has the chain of that release, so that each release sees the effects of the other.
-func effectOf(ctx context.Context, m memsqs.Message, name, subscriber string) effect {
-	queue := cmp.Or(m.DeadLetterSource, subscriber)
+func effectOf(ctx context.Context, m memsqs.Message, name string, from subscriber) effect {
+	queue := cmp.Or(m.DeadLetterSource, from.name)
 	byID := chain{{name, m.ID}}
 	content, inEnvelope := openEnvelope(ctx, m)
 	if content.Attributes[IDAttribute].StringValue == "" {
 		return effect{id: m.ID, queue: queue, chains: []chain{byID}}
 	}
+	hasEnvelopeID := inEnvelope && m.ID != ""
+	if hasEnvelopeID {
+		// An envelope comes from a topic, so other queues probably have the same job. If the queue
+		// is unknown, only the message's ID tells their copies apart.
+		queue = cmp.Or(m.DeadLetterSource, from.unique, "message "+m.ID)
+	}
 
-	j := jobOf(content, cmp.Or(m.DeadLetterSource, sourceOfCopy(content), subscriber))
-	e := effect{id: j.id, queue: j.queue, label: j.label(), chains: []chain{j.chain(name)}}
+	j := jobOf(content, cmp.Or(m.DeadLetterSource, sourceOfCopy(m), queue))
+	own := j.chain(name)
+	isCopy := j.queue != queue
+	if isCopy {
+		// What looks like a copied dead letter may have been forwarded to several queues. So the
+		// effect gets a part for each of them. An effect in the source has none, and stands for all.
+		own = append(own, record{j.id + separator + digest("via", name, j.digest, j.variant), digest(queue)})
+	}
+	e := effect{id: j.id, queue: j.queue, label: j.label(), chains: []chain{own}}
 	switch {
-	case inEnvelope && m.ID != "":
+	case hasEnvelopeID:
 		e.chains = append(e.chains, byID)
-	case !inEnvelope && j.queue != queue:
+	case isCopy && !inEnvelope:
 		// The old chain is the same for all sources, so it gets a part for each.
 		old := jobOf(m, queue)
 		source := record{j.id + separator + digest("copy", name, old.digest, old.variant), j.digest}
@@ -60,7 +73,8 @@ func openEnvelope(ctx context.Context, m memsqs.Message) (memsqs.Message, bool) 
 	return inside, ok
 }
 
-// sourceOfCopy returns the queue from which a Consumer has copied a dead letter, if it has.
+// sourceOfCopy returns the queue from which a Consumer has copied a dead letter, if it has. A
+// Consumer never puts the attribute inside an envelope.
 func sourceOfCopy(m memsqs.Message) string {
 	if a := m.Attributes[pubsub.DeadLetterSource]; a.DataType == "String" {
 		return a.StringValue
@@ -68,8 +82,9 @@ func sourceOfCopy(m memsqs.Message) string {
 	return ""
 }
 
-// disownSource keeps a message that gets the attributes of a dead letter from counting as one. All
-// subscribers of a topic would otherwise share the one effect of its source.
+// disownSource keeps a message that gets the attributes of a dead letter from counting as one.
+// Once would otherwise skip it if the job has taken effect in the source. Package pubsub sets the
+// same label.
 func disownSource(attributes map[string]memsqs.Attribute) {
 	if a := attributes[pubsub.DeadLetterSource]; a.DataType == "String" {
 		a.DataType = "String.parent"

@@ -118,3 +118,31 @@ func TestEachSubscriberTakesAJobWithTheAttributesOfADeadLetter(t *testing.T) {
 	}
 	assert.Equal(t, "String", letter.Attributes[pubsub.DeadLetterSource].DataType, "the caller's map")
 }
+
+// A loop without a Consumer, or an older release, forwards the attribute as it is.
+func TestForwardedDeadLetterTakesEffectInEachQueue(t *testing.T) {
+	inEachMode(t, func(e env, takesEffect func(string, memsqs.Message) bool) {
+		raw := func(string) memsqs.Message { return copied(job("1"), "events") }
+		inEnvelope := func(id string) memsqs.Message {
+			m := copied(enveloped(job("2"), id), "events")
+			m.ID = id
+			return m
+		}
+		for _, forwarded := range []func(id string) memsqs.Message{raw, inEnvelope} {
+			for _, queue := range []string{"billing", "shipping"} {
+				require.True(e, takesEffect(queue, forwarded(queue+" 1")))
+				require.False(e, takesEffect(queue, forwarded(queue+" 2")), "forwarded twice")
+			}
+		}
+	})
+}
+
+func TestSourceInsideAnEnvelopeIsNoDeadLetter(t *testing.T) {
+	inEachMode(t, func(e env, takesEffect func(string, memsqs.Message) bool) {
+		published := copied(job("1"), "events")
+		require.True(e, takesEffect("events", job("1")))
+		require.True(e, takesEffect("billing", enveloped(published, "a")))
+		require.True(e, takesEffect("shipping", enveloped(published, "b")))
+		require.False(e, takesEffect("shipping", enveloped(job("1"), "c")))
+	})
+}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/pubsub"
@@ -25,15 +23,21 @@ import (
 //
 // Records belong to the given name and to the name of the Consumer's queue, so keep both when you
 // change the program. If the queue is not known, as without a Consumer, give each subscriber a name
-// of its own.
+// of its own. Envelopes from an unknown queue need no such names, because Once recognises them by
+// the message's ID. But a job in an envelope can then take effect twice if it is sent twice or
+// redriven.
 //
-// [Box.Run] removes a record after the OnceRetention of [Options], which is 45 days by default.
+// [Box.Run] removes a record after the OnceRetention of [Options], which is 45 days by default. A
+// queue with the Retention [memsqs.Forever] can deliver a copy later than that. For such a queue,
+// Once logs one warning unless you have set OnceRetention.
 func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m memsqs.Message) error) func(context.Context, memsqs.Message) error {
 	return func(ctx context.Context, m memsqs.Message) error {
 		if err := checkName("the name for Once", name); err != nil {
 			return err
 		}
-		e := effectOf(ctx, m, name, b.subscriber(ctx, name))
+		q := pubsub.QueueOf(ctx)
+		b.warnOfForever(ctx, q)
+		e := effectOf(ctx, m, name, b.subscriberOf(q, name))
 		if err := checkName("the id of the message", e.id); err != nil {
 			return pubsub.Permanent(err)
 		}
@@ -49,7 +53,7 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 			return err
 		}
 		b.opts.Logger.DebugContext(ctx, "outbox: skipped a duplicate", "handler", name, "queue", e.queue, "id", e.id)
-		if e.queue == "" && e.label != "" && !b.warned.Swap(true) {
+		if e.queue == "" && e.label != "" && !b.warnedOfUnnamed.Swap(true) {
 			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from a queue without a name; if several queues get the job, name them, or use different names for Once", "handler", name)
 		}
 		return nil
@@ -66,21 +70,17 @@ func RouteOnce[T any](b *Box, kind pubsub.Kind[T], handle func(ctx context.Conte
 	})
 }
 
-// subscriber names the queue whose message a handler has. Queues in process that have no name are
-// numbered. The first keeps the empty name, so a single one is recognised after a restart.
-func (b *Box) subscriber(ctx context.Context, handler string) string {
-	q := pubsub.QueueOf(ctx)
-	if name := q.Name(); name != "" || q.Local == nil {
-		return name
+// warnOfForever warns, once, if the handler's queue or its dead-letter queue can keep a copy of a
+// job for longer than the default OnceRetention.
+func (b *Box) warnOfForever(ctx context.Context, q pubsub.Description) {
+	if !b.defaultRetention || b.warnedOfForever.Load() {
+		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	n := slices.IndexFunc(b.unnamed[handler], func(other memsqs.AnyQueue) bool { return memsqs.SameQueue(other, q.Local) })
-	if n < 0 {
-		n, b.unnamed[handler] = len(b.unnamed[handler]), append(b.unnamed[handler], q.Local)
-		if n == 1 {
-			b.opts.Logger.Warn("outbox: Once gets jobs from several queues without a name, and may confuse them after a restart; set Config.Name", "handler", handler)
-		}
+	cfg := q.Config()
+	deadLetters := pubsub.Describe(cfg.DeadLetterQueue).Config()
+	forever := cfg.Retention == memsqs.Forever || deadLetters.Retention == memsqs.Forever
+	if forever && !b.warnedOfForever.Swap(true) {
+		b.opts.Logger.WarnContext(ctx, "outbox: a queue keeps jobs forever, but Once forgets a job after 45 days, so a later copy takes effect again",
+			"queue", cfg.Name, "cure", "set Options.OnceRetention to memsqs.Forever, or to a time that is long enough")
 	}
-	return strings.Repeat("#", n)
 }

@@ -221,3 +221,42 @@ func TestOnceWaitsForTheDisk(t *testing.T) {
 		require.Equal(t, setting == "off", strings.Contains(log.String(), "synchronous_commit"))
 	}
 }
+
+func TestOnceRetentionForever(t *testing.T) {
+	onBoth(t, func(e env) {
+		opts, s := outbox.Options{OnceRetention: memsqs.Forever}, storedEffect{Queue: "q", Message: job("1")}
+		require.True(e, s.takesEffect(e, opts))
+		almostForever := memsqs.Forever - time.Hour // reaches back before 1970
+		e.exec(`UPDATE memsqs_outbox_handled SET handled_at = handled_at - $1`, almostForever.Microseconds())
+		e.exec(`INSERT INTO memsqs_outbox_handled VALUES ('old', '1', $1)`, time.Now().Add(-memsqs.Forever-time.Hour).UnixMicro())
+		e.run(e.boxWith(opts))
+		e.await("the removal", func() bool { return e.count(`memsqs_outbox_handled WHERE handler = 'old'`) == 0 })
+		require.False(e, s.takesEffect(e, opts))
+	})
+}
+
+func TestOnceWarnsOfAQueueThatKeepsJobsForever(t *testing.T) {
+	forever := memsqs.Config{Retention: memsqs.Forever}
+	for name, c := range map[string]struct {
+		queue, dead memsqs.Config
+		retention   time.Duration
+		warnings    int
+	}{
+		"default retention":    {},
+		"queue":                {queue: forever, warnings: 1},
+		"dead-letter queue":    {dead: forever, warnings: 1},
+		"records stay":         {queue: forever, retention: memsqs.Forever},
+		"45 days are a choice": {queue: forever, retention: 45 * 24 * time.Hour},
+	} {
+		inBubble(t, func(e env) {
+			c.queue.DeadLetterQueue, c.queue.MaxReceiveCount = must(memsqs.NewQueue(c.dead)), 3
+			q := must(memsqs.NewQueue(c.queue))
+			must(q.SendBatch(ctx, []memsqs.SendInput{message("a"), message("b")}))
+			var log strings.Builder
+			box := e.boxWith(outbox.Options{OnceRetention: c.retention, Logger: logTo(&log)})
+			once := box.Once("h", func(context.Context, *sql.Tx, memsqs.Message) error { return nil })
+			require.NoError(e, (&pubsub.Consumer{Queue: q, Handler: once}).Drain(ctx))
+			require.Equal(e, c.warnings, strings.Count(log.String(), "set Options.OnceRetention"), name)
+		})
+	}
+}

@@ -3,6 +3,7 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -23,6 +24,10 @@ import (
 type Options struct {
 	// Queues are the queues to which the Box sends, by names of your choice. Each row has such a
 	// name, so keep a name as long as messages wait for it.
+	//
+	// A queue in memory loses its messages when the process exits, even after a graceful shutdown.
+	// If several processes call Run, any of them can send a row. So they need a queue that they
+	// share, or one process may get all jobs.
 	//
 	// If you wrap a queue, follow the rules at [pubsub.Sender]. Otherwise the Box cannot wait for
 	// the disk of a durable queue that has a SyncInterval.
@@ -49,6 +54,10 @@ type Options struct {
 	// takes effect again. Zero means 45 days. They cover the longest retention of SQS three times:
 	// in the queue, as a dead letter, and after a redrive. Run removes the records of all processes,
 	// so the shortest time counts.
+	//
+	// If a queue or its dead-letter queue has the Retention [memsqs.Forever], a copy can come at any
+	// time. Set OnceRetention to memsqs.Forever to keep all records, at up to 1 KB for each job. Or
+	// set it to the longest time that you let a job or a dead letter wait.
 	OnceRetention time.Duration
 
 	// CompactOnce makes Once store two records for a job instead of three. On PostgreSQL, the
@@ -72,12 +81,17 @@ type Box struct {
 	opts    Options // with defaults
 	queues  map[string]pubsub.Description
 	table   string // the name of memsqs_outbox with schema and namespace
+	id      string // a random text that tells this Box from others
+
+	defaultRetention bool // the caller has not set OnceRetention
 
 	changed  signal       // there may be due rows soon
 	repeated signal       // there is a new series
 	locked   chan rowID   // due rows whose key a transaction has locked
 	plans    atomic.Int64 // see query
-	warned   atomic.Bool  // of a duplicate from a queue without a name
+
+	warnedOfUnnamed atomic.Bool // Once has logged a duplicate from a queue without a name
+	warnedOfForever atomic.Bool // Once has logged that a queue keeps jobs longer than their records
 
 	mu      sync.Mutex                   // guards the maps
 	series  map[string]*series           // by key
@@ -115,11 +129,12 @@ func New(ctx context.Context, db *sql.DB, opts Options) (*Box, error) {
 	opts.Queues = maps.Clone(opts.Queues)
 	opts.PollInterval = cmp.Or(opts.PollInterval, 50*time.Millisecond)
 	opts.Lease = cmp.Or(opts.Lease, 10*time.Second)
+	defaultRetention := opts.OnceRetention == 0
 	opts.OnceRetention = cmp.Or(opts.OnceRetention, 45*24*time.Hour)
 	opts.Logger = cmp.Or(opts.Logger, slog.Default())
 
 	b := &Box{
-		db: db, opts: opts, queues: queues,
+		db: db, opts: opts, queues: queues, id: rand.Text(), defaultRetention: defaultRetention,
 		changed: make(signal, 1), repeated: make(signal, 1), locked: make(chan rowID),
 		series: make(map[string]*series), unnamed: make(map[string][]memsqs.AnyQueue), listed: make(map[int64]rowID),
 	}

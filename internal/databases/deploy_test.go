@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -71,11 +72,28 @@ func TestBesideReleaseA900f03(t *testing.T) {
 		require.NoError(e, consumer.Drain(ctx))
 		require.Equal(e, []string{"for new"}, effects)
 		require.Empty(e, old("once", messages...))
+
+		for _, queue := range []string{"q", ""} {
+			first, _ := paidJobs(queue + "1-")
+			second, secondIDs := paidJobs(queue + "2-")
+			require.Equal(e, len(first), bytes.Count(old("once", first...), []byte("order 17")))
+			var ids []string
+			e.deliver(queue, append(first, second...), box.Once("once", func(_ context.Context, _ *sql.Tx, m memsqs.Message) error {
+				ids = append(ids, m.ID)
+				return nil
+			}))
+			require.Equal(e, secondIDs, ids)
+			require.Empty(e, old("once", second...))
+		}
 	})
 }
 
-func TestBesideRelease0e868fe(t *testing.T) {
-	dir := buildRelease(t, "0e868fe", "all.work", "release", "beside")
+func TestBesideRelease0e868fe(t *testing.T) { testBesideRelease(t, "0e868fe") }
+
+func TestBesideReleaseF8f0ae7(t *testing.T) { testBesideRelease(t, "f8f0ae7") }
+
+func testBesideRelease(t *testing.T, commit string) {
+	dir := buildRelease(t, commit, "all.work", "release", "beside")
 	run := func(name string, test func(e env, old func(program string, args ...string) *exec.Cmd)) {
 		t.Run(name, func(t *testing.T) {
 			onBoth(t, func(e env) {
@@ -119,54 +137,93 @@ func testOldData(e env, old func(string, ...string) *exec.Cmd) {
 	require.Equal(e, []string{"waiting 😀"}, effects)
 }
 
+const paid pubsub.Kind[string] = "paid"
+
+// paidJobs returns one job in each form in which the queue "q" can deliver it, and their IDs.
+func paidJobs(prefix string) (all []memsqs.Message, ids []string) {
+	for _, form := range []struct {
+		name, source string
+		envelope     bool
+	}{
+		{name: "plain"},
+		{name: "copy", source: "billing"},
+		{name: "redriven", source: "q"},
+		{name: "envelope", envelope: true},
+		{name: "published-copy", source: "billing", envelope: true},
+	} {
+		id := prefix + form.name
+		in := must(paid.Message("order 17"))
+		in.Attributes[outbox.IDAttribute] = text(id)
+		if form.source != "" {
+			in.Attributes[pubsub.DeadLetterSource] = text(form.source)
+		}
+		if form.envelope {
+			n := snsenvelope.Notification{TopicARN: "arn:aws:sns:us-east-1:000000000000:orders", Message: in.Body, Attributes: in.Attributes}
+			in = memsqs.SendInput{Body: n.Body()}
+		}
+		all = append(all, memsqs.Message{ID: "message-" + id, Body: in.Body, Attributes: in.Attributes})
+		ids = append(ids, "message-"+id)
+	}
+	return all, ids
+}
+
+// A replay delivers given messages, so that they keep their IDs.
+type replay struct {
+	*memsqs.Queue
+	messages []memsqs.Message
+}
+
+func (r replay) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	msgs, err := r.Queue.Receive(ctx, in)
+	for i, m := range msgs {
+		given := r.messages[must(strconv.Atoi(m.Body))]
+		msgs[i].ID, msgs[i].Body, msgs[i].Attributes = given.ID, given.Body, given.Attributes
+	}
+	return msgs, err
+}
+
+// deliver passes messages to a handler through a Consumer of the named queue. If the name is empty,
+// it calls the handler itself.
+func (e env) deliver(queue string, messages []memsqs.Message, handler func(context.Context, memsqs.Message) error) {
+	if queue == "" {
+		for _, m := range messages {
+			require.NoError(e, handler(ctx, m))
+		}
+		return
+	}
+	q := must(memsqs.NewQueue(memsqs.Config{Name: queue}))
+	for i := range messages {
+		must(q.Send(ctx, memsqs.SendInput{Body: strconv.Itoa(i)}))
+	}
+	c := pubsub.Consumer{Queue: replay{q, messages}, Concurrency: 1, Handler: func(ctx context.Context, m memsqs.Message) error {
+		assert.NoError(e, handler(ctx, m))
+		return nil
+	}}
+	require.NoError(e, c.Drain(ctx))
+}
+
 func testOnceBeside(e env, old func(string, ...string) *exec.Cmd) {
-	const paid pubsub.Kind[string] = "paid"
-	text := func(s string) memsqs.Attribute { return memsqs.Attribute{DataType: "String", StringValue: s} }
-	// jobs returns a plain job, a copied dead letter and a job in an envelope, and their IDs.
-	jobs := func(prefix string) (all []memsqs.Message, ids []string) {
-		for _, id := range []string{"plain", "copy", "envelope"} {
-			in := must(paid.Message("order 17"))
-			in.Attributes[outbox.IDAttribute] = text(prefix + id)
-			switch id {
-			case "copy":
-				in.Attributes[pubsub.DeadLetterSource] = text("billing")
-			case "envelope":
-				n := snsenvelope.Notification{TopicARN: "arn:aws:sns:us-east-1:000000000000:orders", Message: in.Body, Attributes: in.Attributes}
-				in = memsqs.SendInput{Body: n.Body()}
+	for _, queue := range []string{"q", ""} {
+		inOld := func(messages []memsqs.Message) []string {
+			cmd := old("beside", "once", queue)
+			cmd.Stdin = bytes.NewReader(must(json.Marshal(messages)))
+			return strings.Fields(string(output(e.T, cmd)))
+		}
+		for prefix, compact := range map[string]bool{"full-": false, "compact-": true} {
+			box := e.boxWith(outbox.Options{CompactOnce: compact})
+			inNew := func(messages []memsqs.Message) (effects []string) {
+				e.deliver(queue, messages, pubsub.ByKind(outbox.RouteOnce(box, paid, func(_ context.Context, _ *sql.Tx, m memsqs.Message, _ string) error {
+					effects = append(effects, m.ID)
+					return nil
+				})))
+				return effects
 			}
-			all = append(all, memsqs.Message{ID: "message-" + prefix + id, Body: in.Body, Attributes: in.Attributes})
-			ids = append(ids, "message-"+prefix+id)
+			first, firstIDs := paidJobs(queue + prefix + "1-")
+			second, secondIDs := paidJobs(queue + prefix + "2-")
+			require.Equal(e, firstIDs, inOld(first))
+			require.Equal(e, secondIDs, inNew(append(first, second...)))
+			require.Empty(e, inOld(append(first, second...)))
 		}
-		return all, ids
-	}
-	inOld := func(messages []memsqs.Message) []string {
-		cmd := old("beside", "once", "q")
-		cmd.Stdin = bytes.NewReader(must(json.Marshal(messages)))
-		return strings.Fields(string(output(e.T, cmd)))
-	}
-	for prefix, compact := range map[string]bool{"full-": false, "compact-": true} {
-		box := e.boxWith(outbox.Options{CompactOnce: compact})
-		inNew := func(messages []memsqs.Message) (effects []string) {
-			once := pubsub.ByKind(outbox.RouteOnce(box, paid, func(_ context.Context, _ *sql.Tx, m memsqs.Message, _ string) error {
-				effects = append(effects, m.ID)
-				return nil
-			}))
-			q := must(memsqs.NewQueue(memsqs.Config{Name: "q"}))
-			must(q.Send(ctx, message("start")))
-			c := pubsub.Consumer{Queue: q, Handler: func(ctx context.Context, _ memsqs.Message) error {
-				for _, m := range messages {
-					assert.NoError(e, once(ctx, m))
-				}
-				return nil
-			}}
-			require.NoError(e, c.Drain(ctx))
-			return effects
-		}
-		first, firstIDs := jobs(prefix + "1-")
-		second, secondIDs := jobs(prefix + "2-")
-		require.Equal(e, firstIDs, inOld(first))
-		require.Equal(e, secondIDs, inNew(append(first, second...)))
-		require.Empty(e, inOld(append(first, second...)))
 	}
 }
 

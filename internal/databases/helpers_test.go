@@ -179,3 +179,5 @@ func output(t *testing.T, cmd *exec.Cmd) []byte {
 	require.NoError(t, err, "%s", out)
 	return out
 }
+
+func text(s string) memsqs.Attribute { return memsqs.Attribute{DataType: "String", StringValue: s} }

@@ -1,7 +1,8 @@
-// This program is built against release 0e868fe.
+// This program is built against releases 0e868fe and f8f0ae7.
 //
 //	beside DRIVER SOURCE once QUEUE       handles the JSON messages on stdin as the Consumer of
-//	                                      QUEUE, and prints the IDs of those that take effect
+//	                                      QUEUE, and prints the IDs of those that take effect;
+//	                                      with an empty QUEUE, there is no Consumer
 //	beside DRIVER SOURCE plan INTERVAL    stores the series "s"
 //	beside DRIVER SOURCE repeat INTERVAL  also advances it, until stdin ends
 package main
@@ -39,13 +40,18 @@ func main() {
 			_, err := fmt.Println(m.ID)
 			return err
 		}))
-		must(q.Send(ctx, memsqs.SendInput{Body: "start"}))
-		c := pubsub.Consumer{Queue: q, Handler: func(ctx context.Context, _ memsqs.Message) error {
+		handleAll := func(ctx context.Context, _ memsqs.Message) error {
 			for _, m := range messages {
 				must(0, once(ctx, m))
 			}
 			return nil
-		}}
+		}
+		if argument == "" {
+			handleAll(ctx, memsqs.Message{})
+			return
+		}
+		must(q.Send(ctx, memsqs.SendInput{Body: "start"}))
+		c := pubsub.Consumer{Queue: q, Handler: handleAll}
 		must(0, c.Drain(ctx))
 		return
 	}
