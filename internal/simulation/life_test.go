@@ -76,6 +76,9 @@ func (w *world) drawSettings(before *settings) settings {
 		s.rate = pubsub.Rate{Messages: pick(d, 1, 2, 12), Per: d.upTo(s.length)}
 	}
 	s.retention = pick(d, 4*day, d.between(time.Minute, 14*day), time.Minute+d.moment(s.length)).Truncate(time.Second)
+	if w.drawsForever() {
+		s.retention = memsqs.Forever
+	}
 	if before != nil && !d.oneIn(4) {
 		s.retention, s.attempts = before.retention, before.attempts
 	}

@@ -25,6 +25,9 @@ func (w *world) check() {
 	for _, m := range w.messages {
 		w.checkDelete(m)
 		w.checkReason(m)
+		if m.leftBy == memsqs.EventDeleted && m.left-m.sent > longestOnSQS {
+			w.meet("Forever: a message is handled after more than 14 days (%s)", w.kind)
+		}
 	}
 	for _, d := range all {
 		w.checkDeadLetter(d)

@@ -82,6 +82,13 @@ func (w *world) note(format string, args ...any) {
 	}
 }
 
+// meet notes a rare situation for the flag -tally. w.mu must be held while a life runs.
+func (w *world) meet(format string, args ...any) {
+	if *printTally {
+		w.met[fmt.Sprintf(format, args...)] = true
+	}
+}
+
 // record changes the record, unless the process has crashed.
 func (l *life) record(change func()) {
 	l.w.mu.Lock()
@@ -112,6 +119,9 @@ func (w *world) Write(c *memsqs.Change) error {
 	w.note("m%d#%d of %s: %s in %s, until %v", m.number, c.Message.ReceiveCount, m.group, c.Event, c.Queue, hiddenUntil)
 	if string(c.Message.Attributes["key"].BinaryValue) != "k" && (c.Event == memsqs.EventSent || c.Event == memsqs.EventArrived) {
 		w.broken(1, "m%d has come into %s with the attributes %v", m.number, c.Queue, c.Message.Attributes)
+	}
+	if c.Event == memsqs.EventExpired {
+		w.checkAge(m, c.Queue)
 	}
 	if c.Queue == w.name("dead") {
 		if m.dead == 0 {

@@ -5,9 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +20,7 @@ var (
 	seeds       = flag.Uint64("seeds", 0, "how many seeds to run; 0 means 100, or 500 with MEMSQS_CI")
 	firstSeed   = flag.Uint64("first", 0, "the first seed")
 	kinds       = flag.String("kinds", "direct,wrapped,SDK,file", "skip seeds with other kinds of queue")
+	printTally  = flag.Bool("tally", false, "print how many seeds have met each rare situation")
 	printRecord = flag.Bool("record", false, "print the record of a seed that fails")
 )
 
@@ -31,6 +34,7 @@ func TestSimulation(t *testing.T) {
 	if os.Getenv("MEMSQS_CI") != "" && !testing.Short() {
 		n = cmp.Or(*seeds, 500)
 	}
+	tally := make(map[string]int)
 	for seed := *firstSeed; seed < *firstSeed+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -41,11 +45,19 @@ func TestSimulation(t *testing.T) {
 				w.run()
 				w.check()
 				w.publish()
+				for situation := range w.met {
+					tally[situation]++
+				}
 				if t.Failed() && *printRecord {
 					t.Log("\n" + strings.Join(w.events, "\n"))
 				}
 			})
 		})
+	}
+	if *printTally {
+		for _, situation := range slices.Sorted(maps.Keys(tally)) {
+			fmt.Printf("%6d %s\n", tally[situation], situation)
+		}
 	}
 }
 

@@ -57,24 +57,32 @@ type world struct {
 	lives    []*life
 	messages []*message
 	events   []string
+	met      map[string]bool
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	d := newDice(seed, 0)
-	w := &world{t: t, seed: seed, dice: d, start: time.Now(), setup: setup{
+	w := &world{t: t, seed: seed, dice: d, start: time.Now(), met: make(map[string]bool), setup: setup{
 		kind: pick(d, direct, direct, wrapped, wrapped, wrapped, sdk, sdk, file),
 		fifo: d.oneIn(2), queuePolicy: !d.oneIn(3), consumerPolicy: d.oneIn(3),
 		deadRetention: pick(d, 4*day, 14*day), limit: pick(d, 0, 0, 1, 5), groups: pick(d, 1, 3, 50),
 	}}
 	w.disk, w.unwraps, w.deadUnwraps = w.kind != sdk && d.oneIn(2), d.oneIn(2), d.oneIn(2)
+	if w.drawsForever() {
+		w.deadRetention = memsqs.Forever
+	}
 	w.net = newNetwork(w)
 	w.note("%+v, latency %v, retries %t, cutter %v", w.setup, w.net.latency, w.net.retries, w.net.cutter)
 	return w
 }
 
+// drawsForever draws whether a queue keeps its messages forever, which those of SQS cannot.
+func (w *world) drawsForever() bool { return w.kind != sdk && w.dice.oneIn(4) }
+
 const (
 	day   = 24 * time.Hour
-	never = 100 * 365 * day
+	year  = 365 * day
+	never = 100 * year
 )
 
 // now returns the time of the record. It is never zero, which means "has not happened".
@@ -85,6 +93,9 @@ func (w *world) run() {
 	for range 1 + w.dice.IntN(3) {
 		w.live(s)
 		time.Sleep(pick(w.dice, 0, w.dice.upTo(s.length)))
+		if max(s.retention, w.deadRetention) == memsqs.Forever && w.dice.oneIn(2) {
+			time.Sleep(w.dice.between(15*day, 10*year))
+		}
 		if w.kind == file {
 			w.meddle(s)
 		}
@@ -155,6 +166,7 @@ func (w *world) open(l *life) {
 	w.queue = w.newQueue(cfg)
 	if w.kind == file {
 		w.checkRestart(l)
+		w.checkKeptDeadLetters()
 	}
 }
 
@@ -198,9 +210,9 @@ func (w *world) meddle(s settings) {
 	case 0:
 		cfg.Retention = time.Minute // a script that does not know the settings
 	case 1:
-		cfg.Clock, w.ahead = w.clock+shiftedClock(365*day), w.now()
+		cfg.Clock, w.ahead = w.clock+shiftedClock(year), w.now()
 	case 2:
-		cfg.Clock = w.clock - shiftedClock(365*day)
+		cfg.Clock = w.clock - shiftedClock(year)
 	case 3:
 		step := pick[time.Duration](w.dice, -1, 1) * w.dice.upTo(s.length)
 		w.clock += shiftedClock(step)
