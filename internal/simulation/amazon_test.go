@@ -38,6 +38,7 @@ func (r reply) Error() string { return fmt.Sprint("status ", r.status, " ", r.bo
 var (
 	denial         = reply{http.StatusForbidden, `{"__type":"com.amazon.coral.service#AccessDeniedException"}`}
 	gatewayTimeout = reply{http.StatusGatewayTimeout, "<html>Gateway Time-out</html>"}
+	unavailable    = reply{http.StatusServiceUnavailable, `{"__type":"com.amazonaws.sqs#ServiceUnavailable"}`}
 	tooLarge       = reply{http.StatusRequestEntityTooLarge, "HTTP content length exceeded 1662976 bytes."}
 
 	// partial stands for the answer to a request that has lost all entries but its last one.
@@ -110,14 +111,22 @@ func (n *network) amazon(l *life) *amazon {
 }
 
 func (a *amazon) Do(r *http.Request) (*http.Response, error) {
+	operation := strings.TrimPrefix(r.Header.Get("X-Amz-Target"), "AmazonSQS.")
+	body := bodyOf(r)
 	ctx, cut := r.Context(), a.net.cutter
+	if operation == "ReceiveMessage" && a.life.beginReceive(waitOf(body)) {
+		defer a.life.endGlitch()
+		cut = a.life.glitch.cutter
+		if cut.after == 0 {
+			a.life.noteFailure()
+			return a.fail(r, body, cut.err)
+		}
+	}
 	if cut.after > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, cut.after)
 		defer cancel()
 	}
-	operation := strings.TrimPrefix(r.Header.Get("X-Amz-Target"), "AmazonSQS.")
-	body := bodyOf(r)
 	var resp *http.Response
 	var served time.Duration
 	err := a.net.call(ctx, operation, func() (err error) {
@@ -127,16 +136,22 @@ func (a *amazon) Do(r *http.Request) (*http.Response, error) {
 	})
 	if err != nil && ctx.Err() != nil && r.Context().Err() == nil {
 		err = cut.err
-		a.noteCut(served, body)
+		a.life.noteFailure()
+		a.noteCut(served, waitOf(body))
 	}
+	if err != nil {
+		return a.fail(r, body, err)
+	}
+	return resp, nil
+}
+
+// fail returns the reply that err stands for, or else err itself.
+func (a *amazon) fail(r *http.Request, body []byte, err error) (*http.Response, error) {
 	if strange, ok := errors.AsType[reply](err); ok {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		return strange.to(r, a.server)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return resp, nil
+	return nil, err
 }
 
 func (a *amazon) serve(r *http.Request, body []byte) (*http.Response, error) {
@@ -148,18 +163,26 @@ func (a *amazon) serve(r *http.Request, body []byte) (*http.Response, error) {
 	return a.server.Do(r)
 }
 
-// noteCut records how long a request that was cut can still take messages.
-func (a *amazon) noteCut(served time.Duration, body []byte) {
+// waitOf returns the wait time in the body of a request, or zero.
+func waitOf(body []byte) time.Duration {
 	var poll struct{ WaitTimeSeconds int }
-	if served == 0 || json.Unmarshal(body, &poll) != nil || poll.WaitTimeSeconds == 0 {
+	if json.Unmarshal(body, &poll) != nil {
+		return 0
+	}
+	return time.Duration(poll.WaitTimeSeconds) * time.Second
+}
+
+// noteCut records how long a request that was cut can still take messages.
+func (a *amazon) noteCut(served, wait time.Duration) {
+	if served == 0 || wait == 0 {
 		return
 	}
 	l, w := a.life, a.net.w
 	l.record(func() {
 		// An answer that is on its way is lost, too.
-		s := span{w.now() - a.net.latency, served + time.Duration(poll.WaitTimeSeconds)*time.Second}
+		s := span{w.now() - a.net.latency, served + wait}
 		l.abandoned = append(l.abandoned, s)
-		w.note("a poll of %d s is cut, and goes on until %v", poll.WaitTimeSeconds, s.to)
+		w.note("a poll of %v is cut, and goes on until %v", wait, s.to)
 	})
 }
 

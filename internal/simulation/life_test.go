@@ -26,10 +26,13 @@ type settings struct {
 	runs          int
 	drain         bool
 	healthy       bool // no new messages, and nothing fails
+	calm          bool // no outage begins
 	crashes       bool
 	countsLag     bool
 	fullAfter     time.Duration // when the disk begins to fail, or zero
 	readsDeadline bool          // the middleware around the handler
+	interval      time.Duration // between the rounds of steady traffic, or zero
+	glitch        glitch
 
 	concurrency, prefetch, maxCalls, batchSize     int
 	visibility, timeout, grace, backoff, batchWait time.Duration
@@ -50,6 +53,11 @@ func (w *world) drawSettings(before *settings) settings {
 		concurrency: pick(d, 0, 1, 2, 3, 25, 1000), maxCalls: pick(d, 0, 1, 3),
 		visibility: pick(d, 0, d.between(time.Second, time.Minute), d.between(time.Second, 12*time.Hour)),
 		crashes:    w.kind == file && d.oneIn(2),
+	}
+	steady := w.kind == sdk && (d.oneIn(6) || w.net.cutter.after > 0 && before == nil && !d.oneIn(4))
+	if steady { // it takes long polls to meet a timeout
+		s.drain = false
+		s.visibility = pick(d, 0, d.between(30*time.Second, 12*time.Hour))
 	}
 	// The number of calls bounds the length of a life, so that a seed stays cheap.
 	polls := min(s.lease()/3, 20*time.Second)
@@ -90,6 +98,9 @@ func (w *world) drawSettings(before *settings) settings {
 	if w.kind == sdk && !s.drain && d.oneIn(3) {
 		s.aftermath = 30*polls + d.moment(60*polls)
 	}
+	if steady {
+		w.drawSteadyTraffic(&s)
+	}
 	return s
 }
 
@@ -107,6 +118,7 @@ type life struct {
 	left                    map[*message]time.Duration
 	pauses                  []span
 	abandoned               []span // polls that were cut, from then to their end
+	polls                   pollRecord
 	policies                []policyChange
 	returns                 []runResult
 	warnings                int // of the dead-letter queue's retention
@@ -156,6 +168,9 @@ func (w *world) live(s settings) {
 				w.note("Run returns %v", err)
 			})
 		})
+	}
+	if s.interval > 0 {
+		senders.Go(func() { l.sendSteadily(ctx, &senders) })
 	}
 	l.operate(ctx, &senders)
 	if s.crashes {
@@ -229,6 +244,13 @@ func (l *life) operate(ctx context.Context, senders *sync.WaitGroup) {
 	}
 	time.Sleep(l.began + l.length - w.now())
 
+	if l.interval > 0 {
+		time.Sleep(l.began + steadyRounds*l.interval - w.now())
+	}
+	if l.glitch.tries > 0 {
+		time.Sleep(recovery)
+	}
+
 	// Now the Consumer must notice what has been repaired or changed.
 	if l.aftermath > 0 {
 		for range 4 {
@@ -260,11 +282,15 @@ var attributes = map[string]memsqs.Attribute{"key": {DataType: "Binary", BinaryV
 
 // send sends some messages in the background, because they may have to wait for room.
 func (l *life) send(ctx context.Context, senders *sync.WaitGroup) {
+	l.sendSome(ctx, senders, l.w.dice, pick(l.w.dice, 1, 1, 2, 3, 4, 12))
+}
+
+func (l *life) sendSome(ctx context.Context, senders *sync.WaitGroup, d dice, n int) {
 	w := l.w
-	in := make([]memsqs.SendInput, pick(w.dice, 1, 1, 2, 3, 4, 12))
+	in := make([]memsqs.SendInput, n)
 	l.record(func() {
 		for i := range in {
-			m := &message{number: len(w.messages), group: fmt.Sprint("g", w.dice.IntN(w.groups))}
+			m := &message{number: len(w.messages), group: fmt.Sprint("g", d.IntN(w.groups))}
 			w.messages = append(w.messages, m)
 			in[i] = memsqs.SendInput{Body: fmt.Sprintf("%0*d", 1+m.number%3*150, m.number), GroupID: m.group, Attributes: attributes}
 		}

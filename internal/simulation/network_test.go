@@ -49,8 +49,9 @@ func newNetwork(w *world) *network {
 	n := &network{w: w, retries: w.dice.oneIn(2)}
 	if w.kind == sdk {
 		n.latency = pick(w.dice, 0, time.Millisecond, 40*time.Millisecond)
-		if w.dice.oneIn(3) {
+		if w.dice.IntN(5) < 2 {
 			n.cutter = drawCutter(w.dice)
+			n.retries = !w.dice.oneIn(4) // they can hide the cutter
 		}
 	}
 	return n
@@ -59,7 +60,7 @@ func newNetwork(w *world) *network {
 // plan draws the outages of a life. w.mu must be held.
 func (n *network) plan(l *life) {
 	d := n.w.dice
-	if l.healthy {
+	if l.healthy || l.calm {
 		return
 	}
 	add := func(from, length time.Duration, calls string, f fault) {

@@ -45,6 +45,8 @@ func (w *world) check() {
 		l.checkThrottle(own)
 		l.checkReturns(own)
 		l.checkPolls()
+		l.checkCutter()
+		l.checkGlitch()
 	}
 }
 

@@ -185,6 +185,7 @@ func (h logRecorder) Handle(_ context.Context, r slog.Record) error {
 		if strings.Contains(r.Message, "dead-letter queue keeps") {
 			l.warnings++
 		}
+		l.notePollWarning(r)
 		if r.Level < slog.LevelError || strings.Contains(r.Message, "panicked") {
 			return
 		}
