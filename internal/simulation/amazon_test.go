@@ -91,9 +91,10 @@ type cutter struct {
 	err   error
 }
 
+var errTimeout error = &url.Error{Op: "Post", Err: context.DeadlineExceeded}
+
 func drawCutter(d dice) cutter {
-	timeout := &url.Error{Op: "Post", Err: context.DeadlineExceeded}
-	return cutter{d.between(2*time.Second, longestPoll), pick[error](d, timeout, timeout, errNetwork, gatewayTimeout)}
+	return cutter{d.between(2*time.Second, longestPoll), pick[error](d, errTimeout, errTimeout, errNetwork, gatewayTimeout)}
 }
 
 // An amazon is SQS as the Consumer of one life meets it. It goes on with a poll after the client has

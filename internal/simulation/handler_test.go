@@ -48,7 +48,9 @@ func (l *life) handler() func(context.Context, memsqs.Message) error {
 				}
 			}()
 		}
-		return next(ctx, m)
+		err := next(ctx, m)
+		l.update(m, "returns", func(d *delivery) { d.err = err })
+		return err
 	}
 }
 

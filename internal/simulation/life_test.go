@@ -199,9 +199,20 @@ func (l *life) newConsumer() {
 	}
 	var dead pubsub.Sender
 	if c.Queue, dead = l.w.net.connect(l); l.w.consumerPolicy {
-		c.DeadLetterQueue, c.MaxReceiveCount = dead, l.attempts
+		c.DeadLetterQueue, c.MaxReceiveCount = dead, l.consumerAttempts()
+	}
+	if l.w.discards {
+		c.DeadLetterQueue = l.w.discard()
 	}
 	l.consumer = c
+}
+
+// consumerAttempts returns the MaxReceiveCount of a Consumer that has a DeadLetterQueue.
+func (l *life) consumerAttempts() int {
+	if l.w.countless {
+		return 0
+	}
+	return l.attempts + l.w.extraAttempts
 }
 
 // operate sends, pauses, resumes and changes the redrive policy at random moments, until the life is over.
@@ -267,7 +278,8 @@ func (l *life) operate(ctx context.Context, senders *sync.WaitGroup) {
 // changePolicy gives the queue another MaxReceiveCount, if no other count competes with it.
 func (l *life) changePolicy() {
 	w := l.w
-	if !w.queuePolicy || w.consumerPolicy || w.kind == file { // a change would wait for the disk
+	competes := w.consumerPolicy && !w.countless
+	if !w.queuePolicy || competes || w.kind == file { // a change would wait for the disk
 		return
 	}
 	attempts := pick(w.dice, 1, 2, 3, 25, 25)

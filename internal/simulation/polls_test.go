@@ -3,7 +3,6 @@ package simulation
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ const (
 	recovery = 6 * time.Minute
 
 	// maxCuts is how many polls of each run a cutter can abandon in a life without outages.
-	maxCuts = 4
+	maxCuts = 3
 )
 
 // A glitch is the only failure in a life: one receive fails. If the failure takes no time, it can
@@ -35,10 +34,11 @@ type glitch struct {
 // A pollRecord has the events of the receives that a life has made through the SDK.
 type pollRecord struct {
 	began     []time.Duration
-	glitching bool // a receive that the glitch can fail is under way
-	failed    int  // calls that were cut, or have met the glitch
-	blames    int  // warnings of a timeout
-	alarms    int  // warnings of a failed call
+	glitching bool  // a receive that the glitch can fail is under way
+	failed    int   // calls that were cut, or have met the glitch
+	blames    int   // warnings of a timeout
+	alarms    int   // warnings of a failed call
+	healthErr error // a moment after the glitch
 }
 
 // drawSteadyTraffic draws the interval. Without a cutter, it also draws a glitch.
@@ -54,7 +54,7 @@ func (w *world) drawSteadyTraffic(s *settings) {
 	s.glitch = pick(d,
 		glitch{cutter: cutter{0, pick[error](d, errNetwork, unavailable)}, tries: 1},
 		glitch{cutter: cutter{0, unavailable}, tries: 3},
-		glitch{cutter: cutter{d.moment(s.interval) + time.Millisecond, pick[error](d, errNetwork, gatewayTimeout)}, tries: 1},
+		glitch{cutter: cutter{d.moment(s.interval) + time.Millisecond, pick[error](d, errNetwork, errTimeout, gatewayTimeout)}, tries: 1},
 	)
 	s.glitch.from = d.moment(steadyRounds * s.interval)
 	s.calm = true
@@ -106,9 +106,8 @@ func (l *life) noteFailure() {
 		return
 	}
 	time.AfterFunc(time.Millisecond, func() {
-		if err := l.consumer.Health().Err; err != nil {
-			l.w.broken(7, "Health reports a single failure: %v", err)
-		}
+		err := l.consumer.Health().Err
+		l.record(func() { l.polls.healthErr = err })
 	})
 }
 
@@ -126,19 +125,24 @@ func (l *life) notePollWarning(r slog.Record) {
 
 // checkCutter checks that the Consumer soon learns of a cutter, and warns of it once.
 func (l *life) checkCutter() {
-	w, cuts := l.w, len(l.abandoned)
+	w := l.w
 	if l.polls.blames > 1 {
 		w.broken(2, "%d warnings of a timeout", l.polls.blames)
 	}
 	if w.net.cutter.after == 0 || w.net.down(l.began, l.stopped) {
 		return
 	}
-	timeout := errors.Is(w.net.cutter.err, context.DeadlineExceeded)
+	cuts := len(slices.DeleteFunc(slices.Clone(l.abandoned), func(s span) bool { return s.from+w.net.latency >= l.stopped }))
+	timeout := w.net.cutter.err == errTimeout
 	if l.interval > 0 && cuts > 0 {
 		w.meet("steady traffic: polls are cut (retries %t, timeout %t)", w.net.retries, timeout)
 	}
-	w.meet("XX cuts/run %d timeout %t blames %d", (cuts+l.runs-1)/l.runs, timeout, l.polls.blames)
-	if cuts > l.runs*maxCuts {
+	if l.polls.blames > 0 {
+		w.meet("the Consumer warns of a timeout")
+	}
+	// One cut may be chance. A second one in the same run calls for the warning.
+	warned := l.polls.blames > 0
+	if cuts > l.runs*maxCuts || cuts > l.runs && !warned || l.polls.failed < 2 && warned {
 		w.broken(2, "%d polls were abandoned, with %d warnings", cuts, l.polls.blames)
 	}
 }
@@ -153,8 +157,8 @@ func (l *life) checkGlitch() {
 	if p.blames > 0 {
 		w.broken(2, "one failed receive is blamed on a timeout")
 	}
-	if p.alarms > 0 && l.glitch.tries == 1 {
-		w.broken(7, "the log warns of a single failure")
+	if l.glitch.tries == 1 && (p.alarms > 0 || p.healthErr != nil) {
+		w.broken(7, "a single failure causes %d warnings, and the Health %v", p.alarms, p.healthErr)
 	}
 	// Polls are shorter while messages come, and for a moment after that.
 	idle := !slices.ContainsFunc(w.deliveries(), func(d *delivery) bool {

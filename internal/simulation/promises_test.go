@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ func (w *world) check() {
 	}
 	for _, d := range all {
 		w.checkDeadLetter(d)
+		w.checkDiscard(d)
 		w.checkTried(d)
 		w.checkExpiry(d)
 		w.checkContext(d)
@@ -75,6 +77,10 @@ func (d *delivery) unaware() bool {
 // remembers that of a distant queue for a minute, or until it can read it again.
 func (d *delivery) attempts() (least, most int) {
 	l, w := d.life, d.life.w
+	if w.discards && !w.queuePolicy {
+		n := cmp.Or(l.consumerAttempts(), math.MaxInt)
+		return n, n
+	}
 	from, to := d.taken, cmp.Or(d.ended, never)
 	if w.kind == sdk {
 		from -= time.Minute + w.slack()
@@ -201,12 +207,18 @@ func (d *delivery) wantBackoff() time.Duration {
 	return cmp.Or(d.retryAfter, d.life.backoffAt(d.receives))
 }
 
+// expiresFirst reports whether a dead letter could have expired before another attempt.
+func (d *delivery) expiresFirst() bool {
+	return d.deadLettered+d.wantBackoff()+time.Second+d.life.w.slack() >= d.expires
+}
+
 // Promise 1.
 
 func (w *world) checkDelete(m *message) {
 	handled := slices.ContainsFunc(m.deliveries, func(d *delivery) bool { return d.succeeded && d.exited <= m.left })
+	safe := m.dead != 0 && m.dead <= m.left
 	switch {
-	case m.leftBy == memsqs.EventDeleted && !handled && (m.dead == 0 || m.dead > m.left):
+	case m.leftBy == memsqs.EventDeleted && !handled && !safe && !m.discardedBy(m.left):
 		w.broken(1, "m%d was deleted, but no handler has succeeded for it", m.number)
 	case m.sent != 0 && m.left == 0 && !m.setAside:
 		w.broken(5, "m%d is left after the last Drain", m.number)
@@ -214,12 +226,17 @@ func (w *world) checkDelete(m *message) {
 }
 
 func (w *world) checkDeadLetter(d *delivery) {
-	if failed := d.life.failed; failed != 0 && (d.is("deleted") && d.ended > failed || d.deadLettered > failed || d.arrived > failed) {
+	reported := d.arrived
+	if d.is("deleted") {
+		reported = d.ended
+	} else if d.discards == nil { // a discard is reported before its delete, so that none is silent
+		reported = max(reported, d.deadLettered)
+	}
+	if failed := d.life.failed; failed != 0 && reported > failed {
 		w.broken(1, "a hook reports a success for %v that is not on disk", d)
 	}
-	expires := d.deadLettered+d.wantBackoff()+time.Second+w.slack() >= d.expires
 	least, _ := d.attempts()
-	if d.deadLettered != 0 && !d.permanent && d.receives < least && !expires {
+	if d.deadLettered != 0 && !d.permanent && d.receives < least && !d.expiresFirst() {
 		w.broken(1, "%v became a dead letter without a cause of its own", d)
 	}
 	stays := d.message.left == 0 || d.message.left > d.ended
@@ -268,9 +285,10 @@ func (w *world) clockSteps() (sum time.Duration) {
 func (w *world) checkTried(d *delivery) {
 	t, end := d.try, d.life.graceEnd()
 	coincides := func(d *delivery) bool { return d.entered == end || d.collected(end) } // it began just before
+	counts := w.queuePolicy || w.consumerPolicy && !w.countless
 	switch {
 	case d.unlucky(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
-	case t == nil && (w.queuePolicy || w.consumerPolicy) && d.ended < min(d.earliestLimit(), d.expires-w.slack())-6*time.Second,
+	case t == nil && counts && d.ended < min(d.earliestLimit(), d.expires-w.slack())-6*time.Second,
 		t == nil && !d.blocked():
 		w.broken(2, "%v used up a receive without a handler", d)
 	case t != nil && t.cause != nil && t.from == t.to && !slices.ContainsFunc(t.deliveries, coincides) && !d.is("lost"):
@@ -306,7 +324,7 @@ func (w *world) checkReason(m *message) {
 	hooked := slices.ContainsFunc(m.deliveries, func(d *delivery) bool { return d.deadLettered != 0 })
 	// A copy whose sync has failed can be in the file. The message then stays, and no hook may be called.
 	unsynced := slices.ContainsFunc(w.lives, func(l *life) bool { return l.failed == m.dead })
-	readsPolicy := w.kind == sdk && !w.consumerPolicy
+	readsPolicy := w.kind == sdk && (!w.consumerPolicy || w.countless || w.extraAttempts > 0)
 	excused := (d.errorLogged || readsPolicy) && w.disturbed(d.taken, d.ended) || readsPolicy && d.unaware()
 	if m.reason == "" && !excused {
 		w.broken(3, "the dead letter of %v has no reason", d)
@@ -338,8 +356,12 @@ func (w *world) checkExpiry(d *delivery) {
 
 func (l *life) checkWarning(own []*delivery) {
 	w := l.w
-	moves := !w.fifo && (w.kind == direct || w.kind == file) && slices.ContainsFunc(own, func(d *delivery) bool { return d.deadLettered != 0 })
-	if short := w.deadRetention <= l.retention; l.warnings > 1 || l.warnings == 1 && !short || l.warnings == 0 && short && moves {
+	moves := !w.fifo && (w.kind == direct || w.kind == file) && slices.ContainsFunc(own, func(d *delivery) bool {
+		return d.deadLettered != 0 && d.discards == nil
+	})
+	used := w.queuePolicy || !w.discards
+	short := used && w.deadRetention <= l.retention && w.deadRetention != memsqs.Forever
+	if l.warnings > 1 || l.warnings == 1 && !short || l.warnings == 0 && short && moves {
 		w.broken(3, "%d warnings for retentions of %v and %v", l.warnings, l.retention, w.deadRetention)
 	}
 }

@@ -43,6 +43,7 @@ type delivery struct {
 	// From the handler.
 	entered, exited time.Duration
 	try             *try
+	err             error
 	result
 
 	// From the hooks and the log.
@@ -50,6 +51,8 @@ type delivery struct {
 	ends                         []string // "deleted", "released" or "lost"
 	releasedFor                  time.Duration
 	errorLogged                  bool
+	hookErr                      error // that DeadLettered has got
+	discards                     []discard
 }
 
 func (d *delivery) String() string { return fmt.Sprintf("m%d#%d", d.message.number, d.receives) }
@@ -159,8 +162,8 @@ func (l *life) hooks() pubsub.Hooks {
 				l.update(m, "hook: received", func(d *delivery) { d.arrived = w.now() })
 			}
 		},
-		DeadLettered: func(m memsqs.Message, _ error) {
-			l.update(m, "hook: dead letter", func(d *delivery) { d.deadLettered = w.now() })
+		DeadLettered: func(m memsqs.Message, err error) {
+			l.update(m, "hook: dead letter", func(d *delivery) { d.deadLettered, d.hookErr = w.now(), err })
 		},
 		Deleted:   func(m memsqs.Message) { end(m, "deleted", 0, nil) },
 		Released:  func(m memsqs.Message, after time.Duration) { end(m, "released", after, nil) },
@@ -190,13 +193,22 @@ func (h logRecorder) Handle(_ context.Context, r slog.Record) error {
 			return
 		}
 		l.w.note("log: %s", r.Message)
-		for a := range r.Attrs {
-			for _, m := range l.w.messages {
-				if a.Key == "message" && a.Value.String() == m.id {
-					m.latest().errorLogged = true
-				}
+		for _, m := range l.w.messages {
+			if m.sent != 0 && attr(r, "message") == m.id {
+				m.latest().errorLogged = true
+				l.noteDiscard(m, r)
 			}
 		}
 	})
 	return nil
+}
+
+// attr returns the text of an attribute of a line, or "".
+func attr(r slog.Record, key string) string {
+	for a := range r.Attrs {
+		if a.Key == key {
+			return a.Value.String()
+		}
+	}
+	return ""
 }

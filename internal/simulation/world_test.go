@@ -31,6 +31,9 @@ type setup struct {
 	fifo                 bool
 	queuePolicy          bool // the queue has a dead-letter queue
 	consumerPolicy       bool // the Consumer has one
+	discards             bool // the Consumer's is pubsub.Discard
+	countless            bool // the Consumer that discards has no MaxReceiveCount
+	extraAttempts        int  // otherwise, how much higher its MaxReceiveCount is than the queue's
 	disk                 bool // can be slow, and in a file it can fail
 	unwraps, deadUnwraps bool // the wrappers have a method Unwrap
 	deadRetention        time.Duration
@@ -68,6 +71,11 @@ func newWorld(t *testing.T, seed uint64) *world {
 		deadRetention: pick(d, 4*day, 14*day), limit: pick(d, 0, 0, 1, 5), groups: pick(d, 1, 3, 50),
 	}}
 	w.disk, w.unwraps, w.deadUnwraps = w.kind != sdk && d.oneIn(2), d.oneIn(2), d.oneIn(2)
+	if d.oneIn(4) {
+		w.consumerPolicy, w.discards = true, true
+		w.countless = d.oneIn(3)
+		w.extraAttempts = pick(d, 0, 0, 1)
+	}
 	if w.drawsForever() {
 		w.deadRetention = memsqs.Forever
 	}
