@@ -57,8 +57,8 @@ func (w *world) checkDiscard(d *delivery) {
 		return
 	}
 	line := d.discards[0]
-	if !w.discards || len(d.discards) > 1 || d.deadLettered == 0 && d.life.crashed == 0 {
-		w.broken(3, "%v is logged %d times as discarded, with a hook at %v", d, len(d.discards), d.deadLettered)
+	if !w.discards || len(d.discards) > 1 || d.hookErr == nil {
+		w.broken(3, "%v is logged %d times as discarded, and the hook has got %v", d, len(d.discards), d.hookErr)
 		return
 	}
 
@@ -66,7 +66,7 @@ func (w *world) checkDiscard(d *delivery) {
 	stalled := d.try == nil || !d.try.obeys || d.try.cause != nil
 	own := d.err != nil && !stalled
 	if line.reason != d.hookErr.Error() || own && !strings.Contains(line.reason, d.err.Error()) {
-		w.broken(3, "%v has failed with %q, but the log says %q and the hook %q", d, d.err, line.reason, d.hookErr)
+		w.broken(3, "%v has failed with %v, but the log says %q and the hook %q", d, d.err, line.reason, d.hookErr)
 	}
 
 	attempts := d.life.consumerAttempts() // the count of the queue must never drop a message
