@@ -383,6 +383,21 @@ test("a dead letter that is a copy goes back to its source", async () => {
   for (const url of [QueueUrl, dead]) await sqs.deleteQueue({ QueueUrl: url });
 });
 
+test("similar reasons show a real one", async () => {
+  const QueueUrl = await create("hooks-dead");
+  const hook = (n) => `http://10.0.0.7:8080/hooks/${n}: status 410`;
+  for (const StringValue of [hook(17), hook(18), hook(19), "no such customer"]) {
+    await sqs.sendMessage({ QueueUrl, MessageBody: "order", MessageAttributes: { "dead-letter-reason": { DataType: "String", StringValue } } });
+  }
+  await open("hooks-dead");
+  assert.deepEqual(await page.locator(".reasons li").allTextContents(), [`3 like ${hook(17)}`, "1 no such customer"]);
+  await follow(hook(17));
+  await sees(`3 found with a reason like “${hook(17)}”.`);
+  assert.equal(await rows().count(), 3);
+  await check("similar-reasons");
+  await sqs.deleteQueue({ QueueUrl });
+});
+
 test("a view of a backlog takes little memory, and a refresh repeats no search", async (t) => {
   const service = await startService(t, "-backlog", "100000");
   const isSmall = async (name, action) => {

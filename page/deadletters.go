@@ -121,8 +121,9 @@ func (v *view) Targets(q *queue) []*queue {
 
 // A reasonCount says how many dead letters have a reason. An empty Reason stands for all others.
 type reasonCount struct {
-	Reason string
-	Count  int
+	Reason  string // the reason of the oldest of these dead letters
+	Pattern string // set if their reasons differ in values
+	Count   int
 }
 
 // pattern returns a reason with "…" in place of each value: a quoted text, a word with a digit, a
@@ -176,7 +177,7 @@ func quotedLen(s string) int {
 }
 
 // Reasons returns the most frequent reasons of the dead letters, with exact counts. Reasons that
-// differ only in values count as one, which is their pattern.
+// differ only in values count as one.
 func (q *queue) Reasons() []reasonCount {
 	var buffer []byte
 	seed := maphash.MakeSeed()
@@ -202,11 +203,13 @@ func (q *queue) Reasons() []reasonCount {
 		total++
 		reason := q.reason(&m)
 		if key := keyOf(reason); frequent[key] > 0 {
-			shown := cmp.Or(counts[key].Reason, reason)
-			if shown != reason && shown != string(buffer) {
-				shown = string(buffer)
+			c := counts[key]
+			c.Count++
+			c.Reason = cmp.Or(c.Reason, reason)
+			if c.Pattern == "" && c.Reason != reason {
+				c.Pattern = string(buffer)
 			}
-			counts[key] = reasonCount{shown, counts[key].Count + 1}
+			counts[key] = c
 		}
 	}
 

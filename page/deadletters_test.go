@@ -2,7 +2,9 @@ package page
 
 import (
 	"fmt"
+	"html"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -50,8 +52,8 @@ func TestManyReasons(t *testing.T) {
 		send(t, dead, memsqs.SendInput{Body: "17", Attributes: withReason(reason)})
 	}
 	reasons := Handler{Queues: []memsqs.AnyQueue{dead}}.load()[0].Reasons()
-	require.Equal(t, reasonCount{"timeout", 100}, reasons[0])
-	require.Equal(t, []reasonCount{{"", 2893}}, reasons[maxReasons:])
+	require.Equal(t, reasonCount{Reason: "timeout", Count: 100}, reasons[0])
+	require.Equal(t, []reasonCount{{Count: 2893}}, reasons[maxReasons:])
 }
 
 // letters returns a word without digits for each n.
@@ -85,12 +87,31 @@ func TestReasonsIgnoreValues(t *testing.T) {
 	for _, reason := range []string{"status 503", "status 503", `"a" is locked`} {
 		deadLetter(t, q, dead, "1", reason)
 	}
-	require.Contains(t, read(t, h, "queue=dead", nil), `Reasons 70 … is unknown 2 status 503 1 "a" is locked`)
+	require.Contains(t, read(t, h, "queue=dead", nil), `Reasons 70 like "a" is unknown 2 status 503 1 "a" is locked`)
 	list := func(reason string) string { return "queue=dead&reason=" + url.QueryEscape(reason) }
 	require.Equal(t, 70, rows(h, list("… is unknown")))
 	require.Equal(t, 1, rows(h, list(`"a" is unknown`)))
 	require.Contains(t, read(t, h, list("… is unknown"), url.Values{"action": {"retry-all"}}), "70 messages retried.")
 	require.Equal(t, 3, dead.Stats().Messages)
+}
+
+// A pattern can hide the cause, such as a status code, so people see a real reason in its place.
+func TestSimilarReasonsShowARealOne(t *testing.T) {
+	q, dead := newQueue(t, memsqs.Config{Name: "q"}), newQueue(t, memsqs.Config{Name: "dead"})
+	h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+	for i := range 3 {
+		deadLetter(t, q, dead, "1", fmt.Sprintf("http://10.0.0.7:8080/<b>/%d: status 410", i))
+	}
+	deadLetter(t, q, dead, "1", "timeout after 30s")
+	text := read(t, h, "queue=dead", nil)
+	require.Contains(t, text, "Reasons 3 like http://10.0.0.7:8080/<b>/0: status 410 1 timeout after 30s")
+	require.NotContains(t, text, "status …")
+
+	links := regexp.MustCompile(`href="\?(queue=dead&amp;reason=[^"]*)"`).FindAllStringSubmatch(serve(h, "queue=dead", nil).Body.String(), -1)
+	require.Len(t, links, 2)
+	similar, single := html.UnescapeString(links[0][1]), html.UnescapeString(links[1][1])
+	require.Contains(t, read(t, h, similar, nil), "3 found with a reason like “ http://10.0.0.7:8080/<b>/0: status 410 ”.")
+	require.Contains(t, read(t, h, single, nil), "1 found with the reason “ timeout after 30s ”.")
 }
 
 // copied sends a dead letter as a Consumer on Amazon SQS does, and returns its id.
@@ -158,6 +179,25 @@ func TestCopiesOfSeveralQueues(t *testing.T) {
 	require.Contains(t, read(t, h, "queue=dead", url.Values{"action": {"retry-all"}}), "2 messages retried.")
 	require.Equal(t, []string{"1"}, bodiesIn(orders))
 	require.Equal(t, []string{"3", "2"}, bodiesIn(mail))
+}
+
+// Only one queue on the page names the dead-letter queue, but other programs can send to it too.
+func TestRedriveKeepsOtherMessagesOutOfTheOnlySource(t *testing.T) {
+	for _, otherSource := range []string{"payments", ""} {
+		dead := newQueue(t, memsqs.Config{Name: "dead"})
+		orders := newQueue(t, memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 1})
+		copied(t, "orders", dead, "1")
+		if otherSource != "" {
+			copied(t, otherSource, dead, "2")
+		} else {
+			send(t, dead, memsqs.SendInput{Body: "2"})
+		}
+		copied(t, "orders", dead, "3")
+		text := read(t, Handler{Queues: []memsqs.AnyQueue{dead, orders}}, "queue=dead", url.Values{"action": {"redrive"}})
+		require.Empty(t, bodiesIn(orders), otherSource)
+		require.Equal(t, []string{"1", "2", "3"}, bodiesIn(dead), otherSource)
+		require.Contains(t, text, "The copies that Consumers have sent stay here.")
+	}
 }
 
 // Any sender can set the attribute.

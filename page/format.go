@@ -57,7 +57,7 @@ func duration(d time.Duration) string {
 	units := []struct {
 		size time.Duration
 		name string
-	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "min"}, {time.Second, "s"}}
+	}{{365 * 24 * time.Hour, "y"}, {24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "min"}, {time.Second, "s"}}
 	for i, u := range units {
 		if n := d / u.size; n > 0 {
 			text := fmt.Sprintf("%d %s", n, u.name)

@@ -87,6 +87,14 @@ func (l *list) addMessages(ctx context.Context, q *queue) error {
 	return nil
 }
 
+// Example returns a real reason if the list was chosen by a pattern of reasons, or else "".
+func (l *list) Example() string {
+	if l.Reason == "" || len(l.Messages) == 0 || l.Messages[0].Reason() == l.Reason {
+		return ""
+	}
+	return l.Messages[0].Reason()
+}
+
 // CanRetry reports whether the list shows a message that people can retry.
 func (l *list) CanRetry() bool {
 	return l.HasSources || slices.ContainsFunc(l.Messages, (*message).InBackoff)

@@ -50,7 +50,11 @@ func (q *queue) Problems() []problem {
 		return problems
 	}
 	if s.Expired > 0 && q.Now.Sub(latest(a.LastExpired, a.Since)) < expiryWarningTime {
-		text := fmt.Sprintf("%s expired unhandled. The retention is %s.", plural(int(s.Expired), "message"), duration(q.Config.Retention))
+		expired := plural(int(s.Expired), "message") + " expired unhandled"
+		text := fmt.Sprintf("%s. The retention is %s.", expired, q.Retention())
+		if q.Config.Retention == memsqs.Forever {
+			text = expired + ", under an earlier retention."
+		}
 		problems = append(problems, problem{Queue: q, Text: text, Lost: true})
 	}
 	if left := q.Config.Retention - s.OldestAge; left < q.Config.Retention/4 {

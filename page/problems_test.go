@@ -141,6 +141,29 @@ func TestExpiredMessages(t *testing.T) {
 	})
 }
 
+func TestForever(t *testing.T) {
+	const day = 24 * time.Hour
+	clock := memsqs.NewManualClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
+	cfg := memsqs.Config{Name: "q", Retention: time.Hour, Clock: clock}
+	q := newQueue(t, cfg)
+	h := Handler{Queues: []memsqs.AnyQueue{q}}
+	send(t, q, memsqs.SendInput{Body: "16"})
+	clock.Advance(2 * time.Hour)
+	require.Zero(t, q.Stats().Messages)
+	require.NoError(t, q.Configure(func(c *memsqs.Config) { c.Retention = memsqs.Forever }))
+	require.Contains(t, read(t, h, "", nil), "1 message expired unhandled, under an earlier retention.")
+
+	id := send(t, q, memsqs.SendInput{Body: "17"})
+	clock.Advance(10*365*day + 2*day)
+	fail(t, q, receive(t, q), time.Minute, "no route")
+	text := read(t, h, "queue=q", nil)
+	require.Contains(t, text, "Retention forever")
+	require.Contains(t, text, "Oldest message 10 y 2 d")
+	require.Contains(t, text, "10 y 2 d ago")
+	require.NotContains(t, text, "expire")
+	require.Contains(t, read(t, h, "queue=q&message="+id, nil), "The next one is in 1 min.")
+}
+
 // A job that waits for its next attempt shows its error wherever it appears.
 func TestFailedAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

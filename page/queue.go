@@ -101,6 +101,14 @@ func (q *queue) Title() string {
 	return cmp.Or(q.Name, "(no name)")
 }
 
+// Retention returns the retention of the queue for people.
+func (q *queue) Retention() string {
+	if q.Config.Retention == memsqs.Forever {
+		return "forever"
+	}
+	return duration(q.Config.Retention)
+}
+
 // InFlight returns how many messages receivers have. For SQS, a retrying message is in flight too.
 func (q *queue) InFlight() int { return q.Stats.InFlight - q.Stats.Retrying }
 
