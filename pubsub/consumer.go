@@ -128,7 +128,7 @@ type Consumer struct {
 	Hooks Hooks
 
 	// Logger logs failed handlers, dead letters, lost messages and errors of the queue, but never a
-	// body. It also warns of handlers that run far longer than others, or that hold up a stop, and
+	// body. It also warns of handlers that run far longer than others, or that hold up a stop. It warns
 	// once of a duration that has probably lost its unit, such as a HandlerTimeout of 30.
 	// Nil means slog.Default().
 	Logger *slog.Logger
@@ -175,7 +175,7 @@ func (c *Consumer) Resume() {
 	c.monitor.update(func(now instant) { c.throttle.pausedUntil = min(c.throttle.pausedUntil, now) })
 }
 
-// check refuses fields that are out of range, and warns of those that are probably a mistake.
+// check refuses fields that are out of range, and warns of durations that seem to lack a unit.
 func (c *Consumer) check(ctx context.Context) error {
 	bad := memsqs.ErrInvalidParameterValue
 	switch least := max(c.VisibilityTimeout, time.Second); {

@@ -31,10 +31,11 @@ type Health struct {
 	// A Pause clears the error of a receive as soon as the Consumer has stopped trying.
 	//
 	// If the dead-letter queue is closed, denies access or keeps failing, the message goes back to its
-	// queue. Err then has that error until a dead letter gets through, or until a minute after the
-	// message's backoff, but for at most six minutes after the latest failure. Err does not show
-	// that a single message is refused, for example for its size. Nor does it show a denial if
-	// Amazon SQS moves the message instead.
+	// queue, and Err has that error. It is nil again when a dead letter gets through, or a minute after
+	// the message's backoff has ended, and at the latest six minutes after the last failure.
+	//
+	// Err stays nil if the dead-letter queue refuses a message for its content, such as its size. It
+	// also stays nil if the Consumer may not send a copy, and Amazon SQS moves the message instead.
 	Err error
 }
 
