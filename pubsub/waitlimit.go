@@ -29,7 +29,7 @@ const (
 type waitLimit struct {
 	wait    time.Duration
 	proven  time.Duration // the longest wait that has come to its end since a poll last broke off
-	suspect time.Duration // the wait at which a poll last broke off; zero once that has got through
+	suspect time.Duration // the wait at which a poll last broke off; zero once a longer one succeeds
 
 	// The limit does not grow beyond ceiling before holdEnd.
 	ceiling time.Duration
@@ -92,7 +92,7 @@ func (w *waitLimit) learn(r pollResult) (cut bool) {
 // grow notes a poll that has waited in full.
 func (w *waitLimit) grow(r pollResult) {
 	w.proven = max(w.proven, r.wait)
-	if w.proven >= w.suspect {
+	if w.proven > w.suspect { // a wait that equals the timeout can get through by chance
 		w.suspect = 0
 	}
 	held := r.ended < w.holdEnd && w.wait >= w.ceiling

@@ -273,3 +273,14 @@ func TestPollsReturnToTheirCeilingAfterAnOutage(t *testing.T) {
 		require.NoError(t, stop())
 	})
 }
+
+func TestTimeoutGetsTheBlameEvenIfAnEqualWaitGetsThrough(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := &failingPolls{Receiver: newQueue(t, memsqs.Config{})}
+		client.failAfter(10 * time.Second)
+		client.failAfter(10 * time.Second)
+		var log strings.Builder
+		runFor(t, &pubsub.Consumer{Queue: client, Handler: newJournal().sleeper(0), Logger: slog.New(slog.NewTextHandler(&log, nil))}, 2*time.Minute)
+		require.Contains(t, log.String(), "may be cutting long polls")
+	})
+}
