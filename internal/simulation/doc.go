@@ -10,8 +10,9 @@
 // Steady traffic can meet that timeout, or a single failed receive; see polls_test.go.
 //
 // Each life draws the settings of a Consumer, what its handlers do, pauses, changes of the redrive
-// policy, and a stop or a crash. Everything runs in a synctest bubble. The queue's journal, the
-// handlers, the hooks and the log write a record, which promises_test.go checks.
+// policy, a purge during a Drain, and a stop or a crash. Everything runs in a synctest bubble. The
+// queue's journal, the handlers, the hooks and the log write a record. The checks of that record
+// start in promises_test.go.
 //
 //	go test ./internal/simulation                           # 100 seeds; 500 with MEMSQS_CI
 //	go test ./internal/simulation -seeds 50000 -timeout 0

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing/synctest"
@@ -66,7 +65,7 @@ func (w *world) drawSettings(before *settings) settings {
 		s.length = 12 * time.Second
 	case w.kind == sdk:
 		s.length = 15 * polls
-	case s.drain:
+	case s.drain && w.kind == wrapped && w.disk: // its receives wait for only a moment
 		s.length = min(200*polls, 2*time.Minute)
 	case w.kind == file:
 		s.length = min(5*s.lease(), 1000*polls)
@@ -112,6 +111,8 @@ type life struct {
 	killed   chan struct{} // closed by a crash
 
 	began, stopped, crashed time.Duration
+	started                 time.Duration // the runs; a slow disk can delay that
+	closed                  time.Duration // when the runs had returned and the file was closed
 	failed                  time.Duration // the first sync
 	clockStep               time.Duration // after this life
 	backlog                 []*message    // in the queue when the Consumer starts
@@ -154,6 +155,7 @@ func (w *world) live(s settings) {
 		synctest.Wait()
 	}
 	l.record(func() {
+		l.started = w.now()
 		l.backlog = slices.DeleteFunc(slices.Clone(w.messages), func(m *message) bool { return m.sent == 0 || m.left != 0 || m.setAside })
 	})
 	for range s.runs {
@@ -189,11 +191,12 @@ func (w *world) live(s settings) {
 	runs.Wait()
 	senders.Wait()
 	w.closeStore()
+	l.record(func() { l.closed = w.now() })
 }
 
 func (l *life) newConsumer() {
 	c := &pubsub.Consumer{
-		Handler: l.handler(), Hooks: l.hooks(), Logger: slog.New(logRecorder{slog.DiscardHandler, l}),
+		Handler: l.handler(), Hooks: l.hooks(), Logger: l.logger(),
 		Concurrency: l.concurrency, Prefetch: l.prefetch, MaxCalls: l.maxCalls, Rate: l.rate,
 		VisibilityTimeout: l.visibility, HandlerTimeout: l.timeout, Grace: l.grace, Backoff: l.backoffAt,
 	}
@@ -226,6 +229,9 @@ func (l *life) operate(ctx context.Context, senders *sync.WaitGroup) {
 		time.Sleep(moments[0] - w.now())
 		synctest.Wait()
 		l.checkBusy()
+		if d.oneIn(2) && l.purge() {
+			time.Sleep(min(time.Second, l.began+l.length-w.now())) // to see that Drain ends in time
+		}
 		switch d.IntN(7) {
 		case 0, 1:
 			pause := d.upTo(l.length)
@@ -288,6 +294,18 @@ func (l *life) changePolicy() {
 		w.note("MaxReceiveCount is now %d", attempts)
 	})
 	require.NoError(w.t, w.queue.Configure(func(cfg *memsqs.Config) { cfg.MaxReceiveCount = attempts }))
+}
+
+// purge empties a queue in process behind the back of a Drain that has no message, and reports
+// whether it has. All goroutines must be blocked.
+func (l *life) purge() bool {
+	w := l.w
+	held := slices.ContainsFunc(w.deliveries(), func(d *delivery) bool { return d.life == l && d.ended == 0 })
+	if !l.drain || len(l.returns) > 0 || held || w.kind == sdk || w.disk { // a purge would wait for the disk
+		return false
+	}
+	require.NoError(w.t, w.queue.Purge(context.Background()))
+	return true
 }
 
 var attributes = map[string]memsqs.Attribute{"key": {DataType: "Binary", BinaryValue: []byte("k")}}

@@ -41,6 +41,8 @@ func (w *world) check() {
 		w.checkAlone(d, all)
 		w.checkLease(d)
 	}
+	w.checkExpiryLog(w.name("jobs"))
+	w.checkExpiryLog(w.name("dead"))
 	for _, l := range w.lives {
 		own := slices.DeleteFunc(slices.Clone(all), func(d *delivery) bool { return d.life != l || d.entered == 0 })
 		l.checkWarning(own)
@@ -535,6 +537,11 @@ func (l *life) checkDrain(r runResult, own []*delivery) {
 	// If the count lags, nothing shows a message that a lost receive has taken.
 	if r.err == nil && firstGap(queued, l.began, 0) > r.at && !(l.countsLag && w.net.down(l.began, r.at, lost)) {
 		w.broken(5, "Drain returned at %v, but messages were left", r.at)
+	}
+	for m, left := range l.left {
+		if r.err == nil && w.kind != sdk && l.started < left && left <= r.at && r.at <= left+100*time.Millisecond {
+			w.meet("Drain in process: returns when a message is %s", m.leftBy)
+		}
 	}
 	patience := 101*time.Millisecond + 3*w.slack()
 	if done := firstGap(work, l.began, patience); done+patience < min(r.at, l.stopped) && !disturbed {

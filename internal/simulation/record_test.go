@@ -27,8 +27,9 @@ type message struct {
 	revived  time.Duration // by a start with a longer retention or another clock
 	setAside bool          // it was past its retention at the latest start
 
-	dead   time.Duration // when it first came into the dead-letter queue
-	reason string
+	dead     time.Duration // when it first came into the dead-letter queue
+	lastDead time.Duration // when the latest copy came
+	reason   string
 }
 
 // A delivery has the events of one receive of a message.
@@ -114,10 +115,20 @@ func (l *life) update(m memsqs.Message, what string, change func(*delivery)) {
 func (w *world) Write(c *memsqs.Change) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l, m, now := w.lives[len(w.lives)-1], w.messages[numberOf(c.Message.Message)], w.now()
+	l, now := w.lives[len(w.lives)-1], w.now()
 	if l.crashed != 0 {
 		return nil
 	}
+	if c.Event == memsqs.EventPurged {
+		w.note("purge")
+		for _, m := range w.messages {
+			if m.sent != 0 && m.left == 0 {
+				l.noteLeaving(m, c.Event)
+			}
+		}
+		return nil
+	}
+	m := w.messages[numberOf(c.Message.Message)]
 	hiddenUntil := now + max(0, c.Message.InvisibleUntil.Sub(c.Time))
 	w.note("m%d#%d of %s: %s in %s, until %v", m.number, c.Message.ReceiveCount, m.group, c.Event, c.Queue, hiddenUntil)
 	if string(c.Message.Attributes["key"].BinaryValue) != "k" && (c.Event == memsqs.EventSent || c.Event == memsqs.EventArrived) {
@@ -125,8 +136,12 @@ func (w *world) Write(c *memsqs.Change) error {
 	}
 	if c.Event == memsqs.EventExpired {
 		w.checkAge(m, c.Queue)
+		l.noteExpiry(m, c.Queue)
 	}
 	if c.Queue == w.name("dead") {
+		if c.Event != memsqs.EventExpired {
+			m.lastDead = now
+		}
 		if m.dead == 0 {
 			m.dead, m.reason = now, c.Message.Attributes[pubsub.DeadLetterReason].StringValue
 		}
@@ -144,9 +159,15 @@ func (w *world) Write(c *memsqs.Change) error {
 	case memsqs.EventVisibilityChanged:
 		m.latest().hiddenUntil = hiddenUntil
 	case memsqs.EventDeleted, memsqs.EventMoved, memsqs.EventExpired:
-		m.left, m.leftBy, l.left[m] = now, c.Event, now
+		l.noteLeaving(m, c.Event)
 	}
 	return nil
+}
+
+// noteLeaving records that m leaves the queue. w.mu must be held.
+func (l *life) noteLeaving(m *message, how memsqs.Event) {
+	now := l.w.now()
+	m.left, m.leftBy, l.left[m] = now, how, now
 }
 
 func (l *life) hooks() pubsub.Hooks {
@@ -180,6 +201,10 @@ type logRecorder struct {
 	life *life
 }
 
+func (l *life) logger() *slog.Logger { return slog.New(logRecorder{slog.DiscardHandler, l}) }
+
+func (h logRecorder) WithAttrs([]slog.Attr) slog.Handler { return h }
+
 func (logRecorder) Enabled(context.Context, slog.Level) bool { return true }
 
 func (h logRecorder) Handle(_ context.Context, r slog.Record) error {
@@ -193,6 +218,7 @@ func (h logRecorder) Handle(_ context.Context, r slog.Record) error {
 			return
 		}
 		l.w.note("log: %s", r.Message)
+		l.noteExpiryReport(r)
 		for _, m := range l.w.messages {
 			if m.sent != 0 && attr(r, "message") == m.id {
 				m.latest().errorLogged = true

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -59,6 +60,8 @@ type world struct {
 	mu       sync.Mutex // guards the record: the fields below, and all that they point to
 	lives    []*life
 	messages []*message
+	expiries []expiry
+	reports  []expiryReport
 	events   []string
 	met      map[string]bool
 }
@@ -68,7 +71,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, seed: seed, dice: d, start: time.Now(), met: make(map[string]bool), setup: setup{
 		kind: pick(d, direct, direct, wrapped, wrapped, wrapped, sdk, sdk, file),
 		fifo: d.oneIn(2), queuePolicy: !d.oneIn(3), consumerPolicy: d.oneIn(3),
-		deadRetention: pick(d, 4*day, 14*day), limit: pick(d, 0, 0, 1, 5), groups: pick(d, 1, 3, 50),
+		deadRetention: pick(d, 4*day, 14*day, time.Minute), limit: pick(d, 0, 0, 1, 5), groups: pick(d, 1, 3, 50),
 	}}
 	w.disk, w.unwraps, w.deadUnwraps = w.kind != sdk && d.oneIn(2), d.oneIn(2), d.oneIn(2)
 	if d.oneIn(4) {
@@ -154,7 +157,7 @@ func (w *world) open(l *life) {
 		}
 	}
 	if w.kind == file {
-		w.openStore()
+		w.openStore(l.logger())
 	} else if w.queue != nil {
 		require.NoError(w.t, w.queue.Configure(configure))
 		return
@@ -178,7 +181,7 @@ func (w *world) open(l *life) {
 	}
 }
 
-func (w *world) openStore() {
+func (w *world) openStore(logger *slog.Logger) {
 	if w.path == "" {
 		dir, err := os.MkdirTemp("/dev/shm", "simulation") // in memory, a sync takes no time
 		if err != nil {
@@ -188,7 +191,7 @@ func (w *world) openStore() {
 		w.path = filepath.Join(dir, "queues.db")
 	}
 	var err error
-	w.store, err = durable.Open(w.path, durable.Options{BodyCache: w.dice.Int64N(2)})
+	w.store, err = durable.Open(w.path, durable.Options{BodyCache: w.dice.Int64N(2), Logger: logger})
 	require.NoError(w.t, err)
 }
 
@@ -231,7 +234,7 @@ func (w *world) meddle(s settings) {
 		return
 	}
 	w.note("a short start with retention %v and clock %v", cfg.Retention, cfg.Clock.Now())
-	w.openStore()
+	w.openStore(nil)
 	w.newQueue(cfg).Stats()
 	w.closeStore()
 }
