@@ -73,7 +73,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 
 	debug.SetMemoryLimit(c.maxMemory << 20)
-	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: c.logLevel}))
+	log := newLogger(stderr, c.logLevel)
 	var store *durable.Store
 	if c.dataFile != "" {
 		if store, err = c.openStore(log); err != nil {

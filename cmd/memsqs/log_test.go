@@ -1,0 +1,29 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestExpiryIsLoggedWithACureForTheCommand(t *testing.T) {
+	file := writeQueue(t, time.Now().Add(-time.Hour))
+	restart(t, "-data", file, "-queue", "q")
+
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	require.NoError(t, err)
+	defer stderr.Close()
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	shorter := writeConfig(t, `{"q": {"MessageRetentionPeriod": 60}}`)
+	require.Zero(t, run(stopped, []string{"-addr", "127.0.0.1:0", "-data", file, "-config", shorter}, io.Discard, stderr))
+
+	log, err := os.ReadFile(stderr.Name())
+	require.NoError(t, err)
+	require.Contains(t, string(log), `queue=q messages=2 retention=1m0s cure="raise MessageRetentionPeriod, up to 14 days, or receive the messages sooner"`)
+}
