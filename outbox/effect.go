@@ -43,8 +43,8 @@ func effectOf(ctx context.Context, m memsqs.Message, name string, from subscribe
 	own := j.chain(name)
 	isCopy := j.queue != queue
 	if isCopy {
-		// What looks like a copied dead letter may have been forwarded to several queues. So the
-		// effect gets a part for each of them. An effect in the source has none, and stands for all.
+		// A handler may have forwarded the dead letter to several queues, so the effect gets a part
+		// for each of them. An effect in the source has no parts, and stands for all queues.
 		own = append(own, record{j.id + separator + digest("via", name, j.digest, j.variant), digest(queue)})
 	}
 	e := effect{id: j.id, queue: j.queue, label: j.label(), chains: []chain{own}}
