@@ -14,6 +14,9 @@ import (
 
 // The attributes that a [Consumer] adds to a dead letter, if there is room for them: a message
 // can have ten attributes.
+//
+// A redrive keeps these attributes. If DeadLetterSource names the Consumer's own queue, the handler
+// gets it with the DataType "String.parent", so a forwarded copy does not count as a dead letter.
 const (
 	DeadLetterReason       = "dead-letter-reason"        // the text of the handler's error, at most 1,000 bytes
 	DeadLetterReceiveCount = "dead-letter-receive-count" // how often the message was received, a Number

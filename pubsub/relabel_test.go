@@ -33,3 +33,14 @@ func TestConsumerRelabelsOnlyASourceThatNamesItsQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestTopicRelabelsTheSourceOfADeadLetter(t *testing.T) {
+	standard, fifo := newQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})
+	topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: standard}, {Queue: fifo}}}
+	attributes := map[string]memsqs.Attribute{pubsub.DeadLetterSource: text("orders")}
+	require.NoError(t, topic.Publish(t.Context(), memsqs.SendInput{Body: "x", Attributes: attributes}))
+	for _, q := range []memsqs.AnyQueue{standard, fifo} {
+		require.Equal(t, memsqs.Attribute{DataType: "String.parent", StringValue: "orders"}, q.Peek(1)[0].Attributes[pubsub.DeadLetterSource])
+	}
+	require.Equal(t, text("orders"), attributes[pubsub.DeadLetterSource], "the caller's map")
+}

@@ -24,6 +24,9 @@ import (
 // The queues do not affect each other: if one is slow or fails, the others still get their
 // messages.
 //
+// If you publish a dead letter, its [DeadLetterSource] gets the DataType "String.parent". Package
+// outbox then takes it for a job of each subscriber, and not for a job of its source.
+//
 // A Topic stores nothing. A queue gets only messages that are published after you have added its
 // Subscription.
 //
@@ -96,10 +99,11 @@ func (t *Topic) PublishAll(ctx context.Context, in []memsqs.SendInput) error {
 func fanOut(ctx context.Context, in []memsqs.SendInput, ids *Publisher, subscriptions []Subscription, order *order) error {
 	fifo := make([]memsqs.SendInput, len(in))
 	standard := make([]memsqs.SendInput, len(in))
-	for i := range in {
+	for i, m := range in {
+		m.Attributes = relabelSource(m.Attributes)
 		var err error
-		if fifo[i], err = ids.address(in[i], true); err == nil {
-			standard[i], err = ids.address(in[i], false)
+		if fifo[i], err = ids.address(m, true); err == nil {
+			standard[i], err = ids.address(m, false)
 		}
 		if err != nil {
 			return fmt.Errorf("pubsub: message %d: %w", i, err)

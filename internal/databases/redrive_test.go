@@ -141,3 +141,15 @@ func TestForwardedJobIsADeadLetterOfItsSubscriber(t *testing.T) {
 		require.Equal(s, map[string]int{"events": 1, "billing": 1, "dead": 1}, s.effects)
 	})
 }
+
+func TestPublishedDeadLetterTakesEffectInEachSubscriber(t *testing.T) {
+	inShop(t, func(s *shop) {
+		s.drain("events", s.onceAndFail)
+		s.drain("dead", s.publish)
+		s.drain("billing", reject)
+		s.drain("dead", s.publish) // shipping has the job twice
+		s.drain("shipping", s.once)
+		s.drain("billing", s.once)
+		require.Equal(s, map[string]int{"events": 1, "billing": 1, "shipping": 1}, s.effects)
+	})
+}
