@@ -73,10 +73,10 @@
 //
 // # Retries
 //
-// Calls are retried as your client is configured to, except for the receives of a pubsub.Consumer.
-// The Consumer retries those itself, because the SDK would hide a timeout that cuts long polls. The
-// client still retries a receive to correct a wrong clock, or if your own retryer accepts an error
-// that would otherwise end Run.
+// Calls are retried as your client is configured to, except for the receives of a pubsub.Consumer
+// and of pubsub.Messages. Package pubsub retries those itself, because the SDK would hide a timeout
+// that cuts long polls. The client still retries a receive to correct a wrong clock, or if your own
+// retryer accepts an error that would otherwise end Run.
 //
 // # Unexpected replies
 //

@@ -174,3 +174,42 @@ func TestClientCorrectsAWrongClockForAConsumer(t *testing.T) {
 		require.Zero(t, c.errors.Load())
 	})
 }
+
+func TestMessagesNoticesAClientTimeoutUnderSteadyTraffic(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs"})
+		jobs.Fail(-1, "ReceiveMessage", memsqstest.AbandonedPoll)
+		q := retrying(t, func(o *sqs.Options) {
+			o.HTTPClient = &http.Client{Transport: o.HTTPClient.(*http.Client).Transport, Timeout: 10 * time.Second}
+		}, jobs)
+		for i := range 120 {
+			time.AfterFunc(time.Duration(i/3)*15*time.Second+time.Duration(i)*time.Millisecond, func() { jobs.Put("job") })
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
+		defer cancel()
+		for m, err := range pubsub.Messages(ctx, q) {
+			require.NoError(t, err)
+			require.NoError(t, q.Delete(ctx, m.ReceiptHandle))
+		}
+		require.EqualValues(t, 120, jobs.Stats().Deleted)
+		require.LessOrEqual(t, int(jobs.Stats().Received), 121, "only the first poll is abandoned for long")
+	})
+}
+
+func TestMessagesYieldsOnlyErrorsThatTheClientWouldReturn(t *testing.T) {
+	for tries, want := range map[int]int{1: 3, 3: 1, 4: 0} {
+		memsqstest.Test(t, func(t *testing.T) {
+			jobs := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs"})
+			jobs.Put("job")
+			jobs.Fail(3, "ReceiveMessage", memsqstest.Code("ServiceUnavailable"))
+			failures := 0
+			for _, err := range pubsub.Messages(t.Context(), retrying(t, func(o *sqs.Options) { o.RetryMaxAttempts = tries }, jobs)) {
+				if err == nil {
+					break
+				}
+				failures++
+			}
+			require.Equal(t, want, failures, "with %d tries", tries)
+		})
+	}
+}

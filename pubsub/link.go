@@ -30,7 +30,7 @@ func newLink(ctx context.Context, q Description, pollsAreCut func(wait time.Dura
 		syncs:        slices.ContainsFunc(cfg.Journals, isContextSyncer),
 	}
 	if q.Local == nil {
-		k.poller = &networkPoller{ctx: withoutClientRetries(ctx), limit: waitLimit{wait: maxWaitTime}, warn: pollsAreCut}
+		k.poller = &networkPoller{ctx: withoutClientRetries(ctx), limit: newWaitLimit(), warn: pollsAreCut}
 		k.costly = true
 		k.distant = q.distant()
 		return k

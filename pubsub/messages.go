@@ -27,7 +27,8 @@ import (
 // The loop ends when ctx is done. If a receive fails, the loop gets the error with a zero
 // Message, and can go on: the next receive is made after a pause. If the queue refuses the
 // receive, for example because it is closed, this is the last error. If an HTTP client
-// or a proxy cuts long polls, the loop polls for less.
+// or a proxy cuts long polls, the loop uses shorter polls. It does not get the errors that the AWS SDK would have
+// hidden by trying again.
 func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, error] {
 	return func(yield func(memsqs.Message, error) bool) {
 		d := Describe(queue)
@@ -43,11 +44,12 @@ func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, err
 		clock := clock{time.Now()}
 		for failures := 0; ctx.Err() == nil; {
 			began, wait := clock.read(), limit.wait
-			callCtx, cancel := d.callContext(ctx, wait+maxCallTime)
+			callCtx, cancel := d.callContext(withoutClientRetries(ctx), wait+maxCallTime)
 			msgs, err := queue.Receive(callCtx, memsqs.ReceiveInput{MaxMessages: 1, WaitTime: new(wait)})
 			cancel()
+			cut := false
 			if d.Local == nil {
-				limit.learn(pollResult{wait: wait, patience: maxCallTime, began: began, ended: clock.read(), gotMessages: len(msgs) > 0, err: err})
+				cut = limit.learn(pollResult{wait: wait, patience: maxCallTime, began: began, ended: clock.read(), gotMessages: len(msgs) > 0, err: err})
 			}
 			for _, m := range msgs {
 				if !yield(m, nil) {
@@ -58,7 +60,12 @@ func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, err
 			case ctx.Err() != nil:
 			case err != nil:
 				failures++
-				if v := d.Judge(err); !yield(memsqs.Message{}, err) || v == QueueGone || v == BadMessage {
+				v := d.Judge(err)
+				passing := v == TryAgain && (cut || clientWouldHide(err, failures))
+				if !passing && !yield(memsqs.Message{}, err) {
+					return
+				}
+				if v == QueueGone || v == BadMessage {
 					return
 				}
 				sleep(ctx, queueBackoff(failures))

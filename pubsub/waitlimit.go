@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"errors"
 	"log/slog"
 	"time"
 )
@@ -34,14 +33,9 @@ type waitLimit struct {
 	// The limit does not grow beyond ceiling before holdEnd.
 	ceiling time.Duration
 	holdEnd instant
-
-	// eager is true if the first timeout of a client starts a hold.
-	eager bool
 }
 
-// newWaitLimit returns the limit for Messages. It is eager, because the user's loop gets the error
-// of each poll that is too long.
-func newWaitLimit() waitLimit { return waitLimit{wait: maxWaitTime, eager: true} }
+func newWaitLimit() waitLimit { return waitLimit{wait: maxWaitTime} }
 
 // A pollResult says how a poll has ended.
 type pollResult struct {
@@ -68,15 +62,6 @@ func (r pollResult) waitedInFull() bool { return !r.gotMessages && r.err == nil 
 
 // gaveUp reports whether this package has ended a call that got no answer in time.
 func (r pollResult) gaveUp() bool { return r.err != nil && r.took() >= r.wait+r.patience }
-
-// clientTimedOut reports whether the poll has met a timeout other than that of this package.
-func (r pollResult) clientTimedOut() bool {
-	e, ok := errors.AsType[interface {
-		error
-		Timeout() bool
-	}](r.err)
-	return ok && e.Timeout() && !r.gaveUp()
-}
 
 // learn adapts the limit to a poll. It reports whether something seems to cut long polls.
 func (w *waitLimit) learn(r pollResult) (cut bool) {
@@ -111,18 +96,16 @@ func (w *waitLimit) shrink(r pollResult) (cut bool) {
 	justBeyondProven := 0 < proven && proven < r.wait && r.wait <= proven+shortestPoll
 	cut = w.suspect > 0 && justBeyondProven
 	w.suspect = min(r.wait, r.took())
-
-	// If the Receiver has made three tries, a quarter of the time is less than one of them.
-	shorter := min(r.wait/2, r.took()/4).Truncate(time.Second)
 	if cut {
-		shorter = proven
-	}
-	w.wait = min(w.wait, max(shorter, shortestPoll))
-	if cut || w.eager && r.clientTimedOut() {
+		w.wait = min(w.wait, max(proven, shortestPoll))
 		w.ceiling = w.wait
 		w.holdEnd = r.ended.add(pollHold)
+		return true
 	}
-	return cut
+	// If the Receiver has made three tries, a quarter of the time is less than one of them.
+	shorter := min(r.wait/2, r.took()/4).Truncate(time.Second)
+	w.wait = min(w.wait, max(shorter, shortestPoll))
+	return false
 }
 
 // ofCutPolls warns once that long polls seem not to get through.
