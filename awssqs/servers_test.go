@@ -151,18 +151,21 @@ func TestDeadLettersOnOtherServers(t *testing.T) {
 		requests, replies *strings.Replacer
 		attempts          int
 		reason            string
+		logged            string
 	}{
 		"ElasticMQ": {
 			url:      "http://localhost/000000000000/orders",
 			requests: strings.NewReplacer(`"MessageRetentionPeriod",`, "", `"MaximumMessageSize",`, ""),
 			replies:  strings.NewReplacer(),
 			attempts: 1, reason: "no such customer",
+			logged: "the message is a dead letter",
 		},
 		"Yandex": { // finds a queue by its id, whatever name follows
 			url:      "http://localhost/cloud/id/orders",
 			requests: strings.NewReplacer("cloud/id/orders", "000000000000/orders", "cloud/id/dead", "000000000000/orders"),
 			replies:  strings.NewReplacer("arn:aws:sqs:", "yrn:yc:ymq:"),
 			attempts: 3,
+			logged:   "cannot find the dead-letter queue of the redrive policy",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -176,14 +179,16 @@ func TestDeadLettersOnOtherServers(t *testing.T) {
 
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
+				var log strings.Builder
 				c := pubsub.Consumer{
-					Queue: through(editing(server, tt.requests, tt.replies), tt.url), Logger: slog.New(slog.DiscardHandler),
+					Queue: through(editing(server, tt.requests, tt.replies), tt.url), Logger: slog.New(slog.NewTextHandler(&log, nil)),
 					Handler: func(context.Context, memsqs.Message) error {
 						time.Sleep(time.Second)
 						return pubsub.Permanent(errors.New("no such customer"))
 					},
 				}
 				require.NoError(t, c.Run(ctx))
+				require.Contains(t, log.String(), tt.logged)
 				require.EqualValues(t, tt.attempts, orders.Stats().Received)
 				require.Equal(t, 1, dead.Stats().Messages)
 				require.Equal(t, tt.reason, dead.Peek(1)[0].Attributes[pubsub.DeadLetterReason].StringValue)

@@ -121,6 +121,10 @@ var (
 		what: "the Consumer knows of no dead-letter queue",
 		cure: "let it read the queue's settings (sqs:GetQueueAttributes, and Unwrap in wrappers), or set its DeadLetterQueue to a queue or to pubsub.Discard",
 	}
+	targetUnknown = &targetProblem{
+		what: "the Consumer cannot find the dead-letter queue of the redrive policy",
+		cure: "set the Consumer's DeadLetterQueue; until then, the queue moves a message after its last receive",
+	}
 	policyOutOfReach = &targetProblem{
 		what: "a wrapper keeps the Consumer from using the queue's dead-letter queue",
 		cure: "set the Consumer's DeadLetterQueue; until then, the queue moves a message after its last receive",
@@ -139,10 +143,12 @@ func (p *policy) outlook(l *lease) *outlook {
 	own := newTarget(s.DeadLetterQueue)
 	consumerComesFirst := p.attempts > 0 && p.attempts <= s.MaxReceiveCount
 	switch {
+	case own == nil && s.MaxReceiveCount > 0:
+		o.noTarget = targetUnknown
 	case own == nil:
 		told := s.MaxMessageSize > 0 // a queue that tells its policy also tells its size
 		if told {
-			o.unlimited = p.attempts == 0 && s.MaxReceiveCount == 0
+			o.unlimited = p.attempts == 0
 			o.noTarget = noDeadLetterQueue
 		} else {
 			o.noTarget = policyUnknown
