@@ -28,7 +28,8 @@ type Health struct {
 	// Err is the error of a call that the Consumer still tries again, to its queue or to the
 	// dead-letter queue. It is nil again when such a call has succeeded, which can take a receive
 	// the whole WaitTime. If the queue or a wrong field has ended the latest Run, Err is that error.
-	// A Pause clears the error of a receive as soon as the Consumer has stopped trying.
+	// A single failed receive does not count, and a Pause clears the error of a receive as soon as the
+	// Consumer has stopped trying.
 	//
 	// If the dead-letter queue is closed, denies access or keeps failing, the message goes back to its
 	// queue, and Err has that error. It is nil again when a dead letter gets through, or a minute after

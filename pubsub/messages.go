@@ -26,9 +26,9 @@ import (
 //
 // The loop ends when ctx is done. If a receive fails, the loop gets the error with a zero
 // Message, and can go on: the next receive is made after a pause. If the queue refuses the
-// receive, for example because it is closed, this is the last error. If an HTTP client
-// or a proxy cuts long polls, the loop uses shorter polls. It does not get the errors that the AWS SDK would have
-// hidden by trying again.
+// receive, for example because it is closed, this is the last error. The loop does not get errors that
+// the AWS SDK would have hidden by trying again. If an HTTP client or a proxy cuts long polls,
+// Messages uses shorter polls.
 func Messages(ctx context.Context, queue Receiver) iter.Seq2[memsqs.Message, error] {
 	return func(yield func(memsqs.Message, error) bool) {
 		d := Describe(queue)
