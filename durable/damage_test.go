@@ -21,7 +21,7 @@ func TestUnusableFiles(t *testing.T) {
 		prepare func(t *testing.T, path string)
 		want    string
 	}{
-		"directory":    {func(t *testing.T, path string) { require.NoError(t, os.Mkdir(path, 0o700)) }, "unable to open database file"},
+		"directory":    {func(t *testing.T, path string) { require.NoError(t, os.Mkdir(path, 0o700)) }, "unable to open database file: it is a folder"},
 		"no directory": {func(t *testing.T, path string) { require.NoError(t, os.Remove(filepath.Dir(path))) }, syscall.ENOENT.Error()},
 		"text": {func(t *testing.T, path string) {
 			require.NoError(t, os.WriteFile(path, make([]byte, 5000), 0o600))

@@ -74,6 +74,9 @@ func resolve(path string) (string, error) {
 // lockFiles locks the file at path, or returns ErrInUse. It creates a missing file. SQLite gives
 // the -wal and -shm files the same mode.
 func lockFiles(path string) (*files, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() { // its parent may not be writable
+		return nil, fmt.Errorf("unable to open database file: it is a folder; name a file, as in %s", filepath.Join(path, "queues.db"))
+	}
 	f := &files{path: path, lock: flock.New(path + ".lock")}
 	if locked, err := f.lock.TryLock(); err != nil {
 		return nil, err

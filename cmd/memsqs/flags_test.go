@@ -50,7 +50,6 @@ func TestVersion(t *testing.T) {
 func TestDataIsAFolder(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "data")
 	require.NoError(t, os.Mkdir(folder, 0o700))
-	want := "memsqs: -data: " + folder + " is a folder; name a file, as in " + filepath.Join(folder, "queues.db") + "\n"
-	require.Equal(t, want, fail(t, 1, "-addr", "127.0.0.1:0", "-data", folder))
+	require.Regexp(t, `^memsqs: -data: .*it is a folder; name a file, as in .*data.queues\.db\n$`, fail(t, 1, "-addr", "127.0.0.1:0", "-data", folder))
 	require.NoFileExists(t, folder+".lock")
 }

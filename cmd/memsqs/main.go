@@ -22,7 +22,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -76,7 +75,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	log := newLogger(stderr, c.logLevel)
 	var store *durable.Store
 	if c.dataFile != "" {
-		if store, err = c.openStore(log); err != nil {
+		opts := durable.Options{KeepInFlight: true, BodyCache: c.maxMemory << 20 / 8, SetAsideDamaged: c.setAside, Logger: log}
+		if store, err = durable.Open(c.dataFile, opts); err != nil {
 			fmt.Fprintf(stderr, "memsqs: %v\n", dataError{err})
 			return 1
 		}
@@ -122,15 +122,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	fmt.Fprintf(stderr, "memsqs: stopped; %d messages are in %s\n", messages, c.dataFile)
 	return 0
-}
-
-// openStore opens the file of -data.
-func (c *config) openStore(log *slog.Logger) (*durable.Store, error) {
-	if info, err := os.Stat(c.dataFile); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a folder; name a file, as in %s", c.dataFile, filepath.Join(c.dataFile, "queues.db"))
-	}
-	opts := durable.Options{KeepInFlight: true, BodyCache: c.maxMemory << 20 / 8, SetAsideDamaged: c.setAside, Logger: log}
-	return durable.Open(c.dataFile, opts)
 }
 
 // addressInUse reports whether err says that another program listens on the address.
