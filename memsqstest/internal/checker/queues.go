@@ -25,6 +25,7 @@ func (q *Queue) Fail(n int, operation string, failure error) (repair func()) {
 	return q.addRule(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1})
 }
 
+// addRule adds a rule to the plan of failures. Call repair to remove it.
 func (q *Queue) addRule(r fault.Rule) (repair func()) {
 	repair, err := q.Plan.Add(r)
 	if err != nil {

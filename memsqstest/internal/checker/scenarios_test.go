@@ -48,7 +48,7 @@ func scenarioName(node ast.Node) (name string, ok bool) {
 	return name, err == nil
 }
 
-// A scenario that mostly warns runs only if all that can fail have passed, so those must come first.
+// A scenario that mostly warns runs only if the stricter ones have passed, so they must come first.
 func TestScenariosAreSortedBySeverity(t *testing.T) {
 	require.Same(t, firstMessage, scenarios[0])
 	require.True(t, slices.IsSortedFunc(scenarios, func(a, b *scenario) int { return cmp.Compare(a.severity, b.severity) }))

@@ -100,7 +100,7 @@ func (r *trial) idle(d time.Duration, calls int) {
 // too long, the queue is stuck.
 func (r *trial) drain() {
 	changes, progress := newCounter(), newCounter()
-	firstReceive := time.Now() // or rather the last look before it
+	firstReceive := time.Now() // the time of the last look before the first receive
 	r.waitLong(forever, func() bool {
 		stats, total := r.queue.Stats(), r.tasks.total()
 		if stats.Received == 0 {

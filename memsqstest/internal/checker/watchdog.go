@@ -82,8 +82,8 @@ func (w *watchdog) canSleep(messages int) bool {
 	return !w.findings.hasMutex()
 }
 
-// probe waits in real time until the other goroutines of the bubble have come to rest, or have
-// waited for a mutex for so long that the caller must be its holder.
+// probe waits in real time until the other goroutines of the bubble have come to rest. If they keep
+// waiting for a mutex, the caller must be its holder, and probe ends the trial.
 func (w *watchdog) probe() {
 	const patience = 200 // ticks
 	runtime.Gosched()
