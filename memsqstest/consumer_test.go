@@ -700,3 +700,25 @@ func leaksSlots(slots int, leak string) func(context.Context, *memsqstest.Env) e
 		return nil
 	}
 }
+
+// A pool that starts workers on demand can grow in the second round of failures, and leaks nothing.
+func TestPoolThatGrowsOnceIsNoLeak(t *testing.T) {
+	reports := memsqstest.Reports(t, "repeated failures", options{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
+		emptyObjects := make(map[string]bool)
+		grow := sync.OnceFunc(func() {
+			for range 12 {
+				go func() { <-ctx.Done() }()
+			}
+		})
+		return loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			if m.Body == "{}" {
+				emptyObjects[m.ID] = true
+			}
+			if len(emptyObjects) > 8 { // each round has eight
+				grow()
+			}
+			handle(ctx, env, m)
+		}}.run(ctx, env)
+	})
+	require.Empty(t, reports)
+}

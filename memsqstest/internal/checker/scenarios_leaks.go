@@ -117,8 +117,8 @@ func failureStep(r *trial, name string, put func()) {
 }
 
 // checkLeaks plays a round of failures twice, and compares the number of workers before and after.
-// It also compares the goroutines of the idle consumer after each round. The first round lets pools
-// grow to their full size.
+// It also compares the goroutines of the idle consumer after each round. The first round lets most
+// pools grow to their full size.
 func checkLeaks(r *trial, round func(*trial)) {
 	r.start()
 	if r.profile.realTime { // times are not exact, and other goroutines mix with the consumer's
@@ -127,6 +127,7 @@ func checkLeaks(r *trial, round func(*trial)) {
 	}
 	process := r.consumer.process
 	workers := countWorkers(r)
+	initial := bubble.Others()
 	round(r)
 	before := idleGoroutines(r)
 	round(r)
@@ -136,7 +137,7 @@ func checkLeaks(r *trial, round func(*trial)) {
 	}
 	growth := len(after) - len(before)
 	switch {
-	case growth >= some, countSenders(after)-countSenders(before) >= 2:
+	case growth >= some && grewInBothRounds(initial, before, after), countSenders(after)-countSenders(before) >= 2:
 		r.findings.warn(goroutineLeak, "the idle consumer had %d goroutines, and %d after more failures; most of the new ones wait in %s", len(before), len(after), mostGrown(before, after))
 	case growth <= -some:
 		r.findings.warn(endedWorkers, "the idle consumer had %d goroutines, and %d after more failures", len(before), len(after))
@@ -179,8 +180,24 @@ func countSenders(all []bubble.Goroutine) (n int) {
 	return n
 }
 
+// grewInBothRounds tells a leak from a pool that starts workers on demand. Such a pool can grow at
+// any time, but a leak grows by about the same number of goroutines in each round.
+func grewInBothRounds(initial, between, final []bubble.Goroutine) bool {
+	function := mostGrown(between, final)
+	first := growthByFunction(initial, between)[function]
+	second := growthByFunction(between, final)[function]
+	return 2*first >= second
+}
+
 // mostGrown returns the function in which the number of goroutines has grown most.
 func mostGrown(before, after []bubble.Goroutine) string {
+	growth := growthByFunction(before, after)
+	functions := slices.Sorted(maps.Keys(growth))
+	return slices.MaxFunc(functions, func(a, b string) int { return cmp.Compare(growth[a], growth[b]) })
+}
+
+// growthByFunction returns how the number of goroutines that wait in each function has changed.
+func growthByFunction(before, after []bubble.Goroutine) map[string]int {
 	growth := make(map[string]int)
 	for _, g := range before {
 		growth[g.Function()]--
@@ -188,6 +205,5 @@ func mostGrown(before, after []bubble.Goroutine) string {
 	for _, g := range after {
 		growth[g.Function()]++
 	}
-	functions := slices.Sorted(maps.Keys(growth))
-	return slices.MaxFunc(functions, func(a, b string) int { return cmp.Compare(growth[a], growth[b]) })
+	return growth
 }
