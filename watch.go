@@ -113,8 +113,8 @@ func (w watcher) AwaitRemoval(ctx context.Context, messages int) {
 	}
 }
 
-// An expiryLogger is the journal of package durable. That package is a module of its own, so it must
-// not import package engine.
+// An expiryLogger is the journal of package durable. Package durable is a module of its own, so it
+// must not import package engine.
 type expiryLogger interface {
 	Syncer
 	LogExpiry(queue string, messages int, retention time.Duration)

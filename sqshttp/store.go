@@ -40,7 +40,7 @@ type metadata struct {
 //
 // If your program changes such a queue with Configure, the server saves the change only when a client
 // next changes the queue's attributes or tags. A change by OnAdd of [Options] is saved when a client
-// creates the queue. That includes a Retention of [memsqs.Forever], which clients see as 14 days.
+// creates the queue. The server also saves a Retention of [memsqs.Forever], which clients see as 14 days.
 func (s *Server) Restore(store Store) error {
 	if err := s.restoreQueues(store); err != nil {
 		return err
