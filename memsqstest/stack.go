@@ -12,7 +12,7 @@ import (
 const maxFrames = 10
 
 // panicStack returns the functions from the place of a panic up to the Lambda handler, each on a new
-// line. The deferred function that recovers must call it directly.
+// line. It leaves out the runtime and this package. The deferred function that recovers must call it.
 func panicStack() string {
 	callers := make([]uintptr, 100)
 	n := runtime.Callers(3, callers) // without Callers, panicStack and the deferred function
