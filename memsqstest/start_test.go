@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"encoding/xml"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	neturl "net/url"
 	"os"
@@ -193,6 +195,27 @@ func TestTableWithAFixedName(t *testing.T) {
 		e.Reset(t)
 		return "orders"
 	})
+}
+
+// The server needs a moment to read a request, so the test allows a few late ones on a busy machine.
+func TestResetKeepsTheLastPollFromTheNextQueue(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+	const rounds = 20
+	taken := 0
+	for range rounds {
+		e.Reset(t)
+		receive(t, e.NewQueue(memsqs.Config{}))
+		conn, err := net.Dial("tcp", strings.TrimPrefix(e.URL, "http://"))
+		require.NoError(t, err)
+		fmt.Fprint(conn, "GET /queue?Action=ReceiveMessage HTTP/1.0\r\n\r\n")
+		e.Reset(t)
+		e.NewQueue(memsqs.Config{}).Put("of the next test")
+		answer, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.NoError(t, conn.Close())
+		taken += strings.Count(string(answer), "of the next test")
+	}
+	require.Less(t, taken, rounds/2)
 }
 
 func TestNameInUse(t *testing.T) {
