@@ -89,6 +89,12 @@ func (w *world) drawSettings(before *settings) settings {
 	if before != nil && !d.oneIn(4) {
 		s.retention, s.attempts = before.retention, before.attempts
 	}
+	if w.kind != sdk && d.oneIn(10) { // a backlog expires behind the Rate
+		s.retention = time.Minute
+		s.rate = pubsub.Rate{Messages: 1, Per: d.between(10*time.Second, 3*time.Minute)}
+		s.length = max(s.length, d.between(time.Minute, 4*time.Minute))
+		s.drain = s.drain || !w.disk
+	}
 	s.countsLag = w.kind == sdk && before == nil && s.runs == 1 && d.oneIn(2)
 	s.prefetch, s.readsDeadline = pick(d, 0, 0, 1, 20, 1000), d.oneIn(4)
 	if w.kind == file && w.disk && !s.crashes && d.oneIn(2) {

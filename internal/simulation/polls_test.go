@@ -14,7 +14,7 @@ import (
 // still notice a timeout that cuts its polls, and must not mistake a single failure for one.
 
 const (
-	steadyRounds = 12
+	steadyRounds = 8
 
 	// recovery is how long a life goes on without traffic after a glitch.
 	recovery = 6 * time.Minute
