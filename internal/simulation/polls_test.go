@@ -132,7 +132,13 @@ func (l *life) checkCutter() {
 	if w.net.cutter.after == 0 || w.net.down(l.began, l.stopped) {
 		return
 	}
-	cuts := len(slices.DeleteFunc(slices.Clone(l.abandoned), func(s span) bool { return s.from+w.net.latency >= l.stopped }))
+	cuts := 0
+	for _, s := range l.abandoned {
+		// A poll that takes exactly as long as the timeout is cut by chance, and does not go on.
+		if s.from < s.to && s.from+w.net.latency < l.stopped {
+			cuts++
+		}
+	}
 	timeout := w.net.cutter.err == errTimeout
 	if l.interval > 0 && cuts > 0 {
 		w.meet("steady traffic: polls are cut (retries %t, timeout %t)", w.net.retries, timeout)
