@@ -61,7 +61,11 @@ func (q *queue) Problems() []problem {
 		add("The oldest message expires in %s.", duration(left))
 	}
 	if q.IsDead && s.Messages > 0 {
-		add("%s. The oldest was sent %s ago.", plural(s.Messages, "dead letter"), duration(s.OldestAge))
+		event := "was sent"
+		if q.FIFO() { // a move restarts the age of a FIFO message (rule 15.6)
+			event = "arrived"
+		}
+		add("%s. The oldest %s %s ago.", plural(s.Messages, "dead letter"), event, duration(s.OldestAge))
 	}
 	if s.InFlight >= q.Config.MaxInFlight {
 		add("%s in flight, which is the limit.", plural(s.InFlight, "message"))

@@ -360,3 +360,18 @@ func TestHungHandlerStaysAProblem(t *testing.T) {
 		})
 	}
 }
+
+func TestAgeOfAFIFODeadLetterCountsFromItsArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dead, err := memsqs.NewFIFOQueue(memsqs.Config{Name: "dead.fifo"})
+		require.NoError(t, err)
+		q, err := memsqs.NewFIFOQueue(memsqs.Config{Name: "orders.fifo", DeadLetterQueue: dead, MaxReceiveCount: 1})
+		require.NoError(t, err)
+		send(t, q, memsqs.SendInput{Body: "17", GroupID: "ann", DeduplicationID: "17"})
+		time.Sleep(time.Hour)
+		require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), receive(t, q), nil, nil))
+		time.Sleep(90 * time.Second)
+		h := Handler{Queues: []memsqs.AnyQueue{q, dead}}
+		require.Contains(t, read(t, h, "", nil), "1 dead letter. The oldest arrived 1 min 30 s ago.")
+	})
+}
