@@ -44,6 +44,9 @@ type ContextSyncer interface {
 //
 // Other journals always get the Body, unless it is damaged. The queue loads it for them while it is
 // locked, so all calls wait for the disk.
+//
+// Even a LazyJournal gets the attributes, and bodies that are too small for a StoredBody. If a store
+// keeps those out of memory, each change costs one small read.
 type LazyJournal interface {
 	Journal
 

@@ -1,95 +1,86 @@
-// Package durable keeps the queues of package memsqs in a file. Their messages survive a restart, a crash and a power cut.
-// Open each queue again with the same name:
+// Package durable keeps the queues of package memsqs in an SQLite file, so that their messages
+// survive a restart, a crash and a power cut. At every start, open each queue under the same name:
 //
 //	store, err := durable.Open("queues.db", durable.Options{})
 //	defer store.Close()
 //	q, err := store.Queue(memsqs.Config{Name: "orders"}) // a *memsqs.Queue
 //
-// A call to a queue returns when its changes are on disk. Calls that wait at the same time share one write, so a store is
-// fast if many goroutines use it. If you can accept that a crash undoes the latest changes, set [Options].SyncInterval.
-// Then calls do not wait. With WriteThrough as well, only a power cut or a crash of the system can undo changes.
+// A call to a queue returns when its changes are on disk. Concurrent calls share one write, so a
+// store gets faster as more goroutines use it. If you can accept that a crash undoes the latest
+// changes, set SyncInterval in [Options], and calls do not wait for the disk. If you also set
+// WriteThrough, only a power cut or a crash of the operating system can undo changes.
 //
-// When the disk is nearly full, sends return [memsqs.ErrQueueFull], and the queues can still be drained.
+// The guide [Operations] covers deploys, backups, SQL queries on the file, a full disk, damage and
+// upgrades. It also has the cure for "panic: sql: Register called twice for driver sqlite", which
+// occurs beside GORM's pure-Go driver.
 //
 // # After a restart
 //
-// Messages keep their ids, their order, their receive counts and their receipt handles. Messages that were in flight are
-// visible at once, unless you set KeepInFlight in [Options]. After a crash, they are delivered one at a time,
-// because one of them may have caused it. A message that waits for its next attempt keeps its backoff.
+// Messages keep their ids, their order, their receive counts and their receipt handles. A message
+// that was waiting for a retry keeps its backoff. Messages that were in flight are visible at once,
+// unless you set KeepInFlight in [Options]. After a crash, such messages are delivered one at a
+// time, because one of them may have caused the crash.
 //
-// The time between the two runs counts for delays, retention and the five minutes of deduplication. If the system's clock has
-// gone back, this time counts as zero. Messages that are found expired stay in the file until the queue has been open for
-// a day. They return if a later start, with the right retention and clock, finds them alive.
+// The file does not store configurations, so a queue always has the [memsqs.Config] that you open
+// it with. In particular, pass the same Retention at every start. The totals in [memsqs.Stats]
+// start at zero, and the queue has forgotten the attempt ids of its receives.
 //
-// A start with a clock that is ahead can end delays, backoffs and deduplication early. After a clock
-// has gone back, messages can outlive their retention by that step. If the step is more than an
-// hour, older receipt handles can stop working, and their messages are delivered again.
+// The time between two runs counts towards delays, retention and the five minutes of deduplication.
+// Messages that have expired in that time stay in the file until the queue has been open for 24
+// hours. They return if you restart with a longer retention or a corrected clock.
 //
-// A queue always has the [memsqs.Config] that you open it with, because the file has no configurations. The totals in
-// [memsqs.Stats] start at zero. The queue has forgotten the receive request attempt ids.
+// If the system clock is ahead at a start, delays, backoffs and deduplication can end early. If the
+// clock has gone back, the time between the runs counts as zero, and messages can outlive their
+// retention by as much as the clock went back. If that is more than an hour, older receipt handles
+// can stop working, and their messages are delivered again.
 //
 // # Limits
 //
-//   - Messages stay in memory too. For a backlog that is larger than memory, set [Options].BodyCache.
-//   - A file belongs to one process. In another process, [Open] returns [ErrInUse].
+//   - Messages stay in memory as well. For a backlog that is larger than memory, set BodyCache in
+//     [Options].
+//   - Only one process can have the file open. In another process, [Open] returns [ErrInUse].
 //   - The file must be on a local disk, not on a network file system.
+//   - When the disk is nearly full, sends return [memsqs.ErrQueueFull], but the queues can still be
+//     drained.
 //   - A dead-letter queue must be in the same store as its source queue.
 //   - Purge and Remove take some seconds for a million messages, and other calls wait for them.
 //
-// # Beside another SQLite driver
-//
-// Importing this package registers modernc.org/sqlite with database/sql, under the name "sqlite".
-// If another driver takes that name, as github.com/glebarez/sqlite for GORM does, the program stops
-// with "panic: sql: Register called twice for driver sqlite". The store itself needs no driver, so
-// leave it out with a build tag:
-//
-//	go build -tags memsqs_nodriver
-//
-// # Look inside
-//
-// The file is an SQLite database. You can read it with the command sqlite3 while the program runs, but do not change
-// it. The view backlog has a row for each message. This shows how many messages each queue has:
-//
-//	SELECT queue, state, count(*), min(sent_at) FROM backlog GROUP BY queue, state;
-//
-// This shows the dead letters of a queue:
-//
-//	SELECT sent_at, receives, body FROM backlog WHERE dead_letter_source = 'orders';
-//
-// And this shows which messages are in flight, and when they become visible again:
-//
-//	SELECT visible_at, id, body FROM backlog WHERE state = 'in flight' ORDER BY visible_at;
-//
-// To make a backup while the program runs, call [Store.Backup]. A plain copy of queues.db lacks the latest changes,
-// which are in queues.db-wal. docs/operations.md in the repository has recipes for deploys, backups, a full disk,
-// damage and upgrades.
-//
 // # If something else uses the files
+//
+// You can read the file with the sqlite3 command while the program runs, but do not change it. For
+// a backup, call [Store.Backup]; a plain copy of the file lacks the latest changes, which are in
+// its write-ahead log (WAL). Other uses of the files have these effects:
 //
 //   - A write by another program usually fails with "database is locked". If it gets through, the
 //     queues wait until it ends. ANALYZE and VACUUM do no harm.
-//   - The store stops if another program alters its tables, or adds or removes messages. An edited
-//     message counts as damaged when it is next read from the file.
-//   - The store also stops if one of its files is removed or replaced.
-//   - If your own program opens these files, it drops SQLite's locks. On Linux, the store has locks
-//     that stay, so readers do no harm. On macOS and BSD, the next sqlite3 can delete the WAL, which
-//     stops the store. On all of them, the file can be damaged if another program writes at the
-//     moment when yours reads the -shm file.
+//   - All calls fail with [ErrFailed] if another program alters its tables, or adds or removes
+//     messages. An edited message counts as damaged when it is next read from the file.
+//   - They also fail if one of its files is removed or replaced.
+//   - Never open these files from your own process, not even to copy them, because closing one
+//     releases SQLite's locks. On Linux, the store has additional locks that remain, so readers do
+//     no harm. On macOS and BSD, the next sqlite3 command can delete the WAL, which stops the
+//     store. On all these systems, the file can be damaged if another program writes at the moment
+//     when yours reads the -shm file.
 //
 // # While the disk is nearly full
 //
-// Sends are refused so that a reserve stays free. Other calls go on, with these limits:
+// The store refuses sends in order to keep a reserve of free space. Other calls continue, with
+// these limits:
 //
-//   - A purge takes several steps, so a crash can leave a part of its messages.
-//   - Receivers can use a quarter of the reserve: for errors, for added attributes, and for the
-//     deduplication ids of FIFO messages that move to another queue.
-//   - After that, a move that adds attributes returns [memsqs.ErrQueueFull]. A Consumer then moves
-//     its dead letters without their reasons.
-//   - The file then also omits the texts of failures, and the ids of messages that move. If less than
-//     half of the reserve is left, it omits the ids of deleted messages too. The queue still drops
-//     duplicates of these messages, but not after a restart.
-//   - A dead letter waits for room if a wrapper adds to it, or if it must be copied, as to another
-//     file or another kind of queue.
-//   - Calls can wait for the end of a backup or of a read by sqlite3, because a reader makes the WAL
-//     grow.
+//   - A purge takes several steps, so a crash can leave some of the messages in the queue.
+//   - Calls other than sends can use a quarter of the reserve for new data: the error texts of
+//     failed attempts, the attributes that a Consumer adds to dead letters, and the deduplication
+//     ids of FIFO messages that move to another queue.
+//   - When that quarter is used up, moving a message with added attributes returns
+//     [memsqs.ErrQueueFull], so a Consumer moves its dead letters without their reasons. The file
+//     also omits new error texts, and the deduplication ids of moved messages.
+//   - When less than half of the reserve is left, the file omits the deduplication ids of deleted
+//     messages too. The running queue still knows every omitted id, but forgets it at a restart.
+//   - A dead letter waits for room if a wrapper of the dead-letter queue makes it larger. It also
+//     waits if it cannot be moved and must be copied, because the Consumer's own DeadLetterQueue is
+//     in another file or of another kind.
+//   - Calls may wait until a backup or a query from sqlite3 has finished, because a reader makes
+//     the WAL grow.
+//
+// [Operations]: https://github.com/memsqs/memsqs/blob/main/docs/operations.md
 package durable

@@ -1,16 +1,19 @@
-// Package memsqstest tests code that uses Amazon SQS or a [memsqs.Queue], without a mock or a
-// container. The code needs no change. If a test fails, its log shows what has happened to each
-// message.
+// Package memsqstest is a fake of Amazon SQS for tests. It lets you test unchanged code that uses
+// SQS or a [memsqs.Queue], without a mock or a container. When a test fails, its log shows what
+// happened to each message.
+//
+// The guides [Testing] and [Checking a consumer] have tests that you can copy.
 //
 // # In place of a mock
 //
-// Give your code a real client of the AWS SDK whose calls a [Queue] answers. Then look at the calls:
+// Give your code a real AWS SDK client whose calls are answered by a [Queue]. Then look at the
+// calls:
 //
 //	q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
 //	placeOrder(t.Context(), awssqstest.ClientOf(t, q), "orders")
 //	require.Len(t, q.Calls("SendMessage"), 1)
 //
-// Use these in the place of a mock's results and expectations:
+// These functions replace the stubbed results and the expectations of a mock:
 //
 //   - [Queue.Put] and [Queue.PutMessage] add messages, and [Take] returns one as the SDK's type.
 //   - [Queue.Fail] makes calls fail.
@@ -19,13 +22,16 @@
 //
 // # In place of a container
 //
-// Call [Start] in TestMain, and [Endpoint.Reset] at the start of each test. The SDKs find the
-// endpoint through the environment. For a single test, use [Serve].
+// Call [Start] in TestMain. It starts a local endpoint, which the SDKs find through environment
+// variables. In each test, create a queue with a unique name, and tie it to the test with [Watch]:
+//
+//	name := "orders-" + rand.Text()
+//	q := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: name}))
 //
 // # A running consumer
 //
-// [CheckConsumer] finds the usual bugs of a consumer in one call. You can also write your own
-// tests. This one checks that a worker deletes its message in the end, although the first delete
+// [CheckConsumer] finds the usual bugs of a consumer with one call. You can also write your own
+// tests. This one checks that a worker eventually deletes its message, even though the first delete
 // fails:
 //
 //	func TestFailedDelete(t *testing.T) {
@@ -34,18 +40,21 @@
 //			q.Put("order 1")
 //			q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))
 //			go work(t.Context(), q)
-//			q.WaitEmpty(time.Hour) // takes no time
+//			q.WaitEmpty(time.Hour) // The clock is simulated, so this takes no real time.
 //		})
 //	}
 //
 // # Connecting your code
 //
-//   - For the AWS SDK v2, awssqstest.ClientOf and awssqstest.Config lead to q.
+//   - For the AWS SDK v2, use awssqstest.ClientOf or awssqstest.Config.
 //   - For the SDK v1, use [HTTPClient].
-//   - For a program that builds its client inside or cannot run in a bubble, use [Serve].
+//   - For a program that builds its own client or cannot run in a [testing/synctest] bubble, use
+//     [Start], or [Serve] for a single test.
 //   - For a Lambda handler, use [Queue.RunLambda].
 //
-// docs/testing.md and docs/checking.md are guides with tests to copy.
+// If you have written a queue or a fake of your own, [Check] tests whether it behaves like Amazon
+// SQS.
 //
-// If you have written a queue of your own, [Check] finds out whether it behaves like Amazon SQS.
+// [Testing]: https://github.com/memsqs/memsqs/blob/main/docs/testing.md
+// [Checking a consumer]: https://github.com/memsqs/memsqs/blob/main/docs/checking.md
 package memsqstest

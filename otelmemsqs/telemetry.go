@@ -1,39 +1,45 @@
-// Package otelmemsqs connects package memsqs and OpenTelemetry: metrics for queues and Consumers, and traces that lead from a send
-// to the handler of the message.
+// Package otelmemsqs instruments memsqs with OpenTelemetry. It provides metrics for queues and
+// Consumers, and traces that lead from a send to the handler of the message.
 //
 //	var telemetry otelmemsqs.Telemetry
-//	err := telemetry.Observe(server.Queues)               // the queues of an *sqshttp.Server
-//	orders := telemetry.Sender("orders", queue)           // use it to send
+//	err := telemetry.Observe(server.Queues)     // The queues of an *sqshttp.Server.
+//	orders := telemetry.Sender("orders", queue) // Send through this wrapper.
 //	consumer := pubsub.Consumer{Queue: queue, Handler: handle}
-//	telemetry.Instrument("orders", &consumer)             // before consumer.Run
+//	telemetry.Instrument("orders", &consumer) // Call this before consumer.Run.
 //
-// It works in the same way with queues on Amazon SQS (package awssqs), except that Observe needs queues in the process.
+// Sender and Instrument also work with queues on Amazon SQS (package awssqs). Observe needs queues
+// in your process.
 //
 // # Names
 //
-// The names follow version 1.45 of OpenTelemetry's semantic conventions for messaging, which are still in development. So they can
-// change. In this version, messaging.system is called messaging.system.name. Its value is "aws.sqs" for Amazon SQS and "memsqs" for
-// queues in the process. Metrics without a name in the conventions start with "memsqs.".
+// The names follow version 1.45 of OpenTelemetry's semantic conventions for messaging. Those
+// conventions are still in development, so their later versions may use other names. In this
+// version, messaging.system is called messaging.system.name; its value is "aws.sqs" for Amazon SQS
+// and "memsqs" for in-process queues. Metrics that the conventions do not cover start with
+// "memsqs.".
 //
 // # Traces
 //
-// The trace context travels in the message attribute "traceparent", as in a header of HTTP. A message can have ten attributes and 1 MiB. If
-// there is no room, the context travels in the AWSTraceHeader instead. [Extract] reads both,
-// and the attributes that the global propagator knows. It ignores an AWSTraceHeader that is not
-// sampled, because AWS Lambda adds one to each message even when X-Ray is off.
+// The trace context travels in the message attribute "traceparent", in the same format as the HTTP
+// header. If a message has no room for it, because of the limits of ten attributes and 1 MiB, the
+// context travels in the AWSTraceHeader instead. [Extract] reads both places, and any attributes
+// that the global propagator knows. It ignores an AWSTraceHeader that is not sampled, because AWS
+// Lambda adds one to every message even when X-Ray is off.
 //
-// The attributes "tracestate" and "baggage" follow if the message then has at most eight attributes.
-// Baggage travels only if the global propagator includes it; see [otel.SetTextMapPropagator].
+// The attributes "tracestate" and "baggage" are added too, provided that they leave room for the
+// two attributes of a dead letter. Baggage travels only if the global propagator includes it; see
+// [otel.SetTextMapPropagator].
 //
 // # Costs
 //
-// Observe costs nothing until the metrics are collected. A Sender and a Consumer together add microseconds to each message, and
-// more if the trace is sampled; BenchmarkCycle measures both. If that is too much, use Observe only.
+// Observe costs nothing until the metrics are collected. A Sender and an instrumented Consumer
+// together add a few microseconds to each message, and more if the trace is sampled; BenchmarkCycle
+// measures both cases. If that is too much, use only Observe.
 //
 // # Prometheus
 //
-// Use OpenTelemetry's exporter, as the example of [Telemetry.Observe] shows. Then the metrics have the same names as at /metrics of
-// the command memsqs.
+// Use OpenTelemetry's Prometheus exporter, as the example of [Telemetry.Observe] shows. The metrics
+// then have the same names as those that the memsqs server serves at /metrics.
 package otelmemsqs
 
 import (

@@ -1,130 +1,149 @@
-// Package outbox sends messages as part of your own database transaction, now or at any later
-// time, and lets each message take effect once. It works with SQLite and PostgreSQL through
-// database/sql, and with queues in memory, in a file and on Amazon SQS.
+// Package outbox is a transactional outbox. It sends messages as part of your own database
+// transaction, either now or at any later time, and it can make a handler idempotent. It works with
+// SQLite and PostgreSQL through database/sql, and with queues in memory, in a file and on Amazon
+// SQS.
 //
 //	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": jobs}})
 //	ctx, stop := context.WithCancel(ctx)
 //	var running sync.WaitGroup
 //	running.Go(func() { box.Run(ctx) })
-//	defer running.Wait() // or the next start may wait ten seconds for a lease
+//	defer running.Wait() // Otherwise the next start may wait ten seconds for a lease.
 //	defer stop()
 //
-//	err = welcome.Send(ctx, box.Sender(tx, "jobs"), user) // sent if tx commits, and only then
+//	err = welcome.Send(ctx, box.Sender(tx, "jobs"), user) // Sent if tx commits, and only then.
 //
-// A send stores the message in a table. [Box.Run] moves it to its queue, and deletes the row when
-// the queue has the message. A queue in memory loses the message when the process exits, even after
-// a graceful shutdown. So use package durable or Amazon SQS for messages that must survive. Replicas
-// need a queue that they share, because any of them can move a row.
+// A send stores the message in a table. [Box.Run] moves it to its queue, and deletes the row as
+// soon as the queue has the message. A queue in memory then loses the message when the process
+// exits, even after a graceful shutdown, so use package durable or Amazon SQS for messages that
+// must survive. Replicas need a queue that they share, because any of them can move a row.
 //
-//   - [Box.Sender] sends a typed job, [Box.Send] any message, and [Box.SendAll] many.
-//   - [Box.SenderAt] and [Box.SendAt] send later, and [Box.Cancel] takes such a message back.
-//   - [Box.Repeat] sends on a schedule.
-//   - After a crash or a lost answer, a queue can get a message twice. [RouteOnce] and [Box.Once]
-//     ignore the second.
+//   - [Box.Sender] sends a typed job, [Box.Send] any message, and [Box.SendAll] many messages.
+//   - [Box.SenderAt] and [Box.SendAt] schedule a message for later, and [Box.Cancel] cancels it.
+//   - [Box.Repeat] sends a message on a cron schedule.
+//   - [RouteOnce] and [Box.Once] skip a message that arrives a second time, as it can after a crash
+//     or a lost response.
 //
-// The examples show each task. The sections below have the rules for rarer cases.
+// The guide [The outbox] and the examples show each task. The sections below have the rules for
+// rarer cases.
 //
 // # SQLite
 //
-// If your program has no driver yet, name a version. Otherwise Go can choose the old one of this
-// module's tests, and SQLite before 3.51.3 has a rare bug that corrupts a database with a WAL.
+// If your program has no driver yet, install a current one. Without a version, you may get an old
+// driver, and SQLite before 3.51.3 has a rare bug that corrupts a database in WAL mode.
 //
 //	go get modernc.org/sqlite@v1.64.0
 //
-// Run writes to the database while your program does. So connections must wait for each other,
-// and transactions must lock the database when they begin. With modernc.org/sqlite, open
+// Run writes to the database concurrently with your program. So connections must wait for each
+// other, and transactions must lock the database when they begin. With modernc.org/sqlite, open:
 //
 //	app.db?_pragma=busy_timeout(10000)&_pragma=journal_mode(wal)&_txlock=immediate
 //
-// If many goroutines write, also call SetMaxOpenConns(1), because SQLite's own waiting is slow and
-// unfair. The database ":memory:" needs that call, too. Use another file than package durable.
+// If many goroutines write, also call SetMaxOpenConns(1), because SQLite's own way of waiting is
+// slow and unfair. A ":memory:" database needs that call too. Do not use the file of package
+// durable.
 //
-// Keep synchronous at FULL. Otherwise a power cut can undo the effects of Once, and a transaction
-// whose messages were sent.
+// Keep the synchronous pragma at FULL. Otherwise a power cut can undo the changes of [Box.Once]
+// handlers, or a transaction whose messages have already been sent.
 //
 // # PostgreSQL
 //
-// After a failover, each job that the new primary has is sent. An asynchronous standby can lack the
-// last commits: their jobs may have been sent, and their effects of Once are lost. Only synchronous
-// replication prevents that.
+// After a failover, every job that the new primary has is sent. An asynchronous standby can lack
+// the last commits, however: their jobs may already have been sent, and the changes of their
+// Box.Once handlers are lost. Only synchronous replication prevents that.
 //
-// With synchronous_commit=off, Once waits for the disk anyway. A crash can still undo your own
-// transaction after its job was sent, so [New] warns.
+// With synchronous_commit=off, Box.Once still waits for the disk. But a crash can undo your own
+// transaction after its job has been sent, so [New] logs a warning.
 //
-// If transactions with one key always overlap, Run waits in line with one connection. The pool must
-// then allow at least three.
+// Allow at least three connections in the pool. If your transactions lock the key of a scheduled
+// message without a break, Run needs one connection just to wait for that lock.
 //
 // # What is a duplicate
 //
-// This is always safe: send each job through a Box, even a follow-up job, and give each queue its
-// own name, the same in all processes. Each send then takes effect once in each queue that gets it.
+// You need these rules only if you receive without a Consumer, or if you forward messages, that is,
+// send a new message with the attributes of a received one.
 //
-// The exact rule matters if you copy the attributes of one message to another. A job is its
-// [IDAttribute], body, group and other attributes. It takes effect once for each name of a queue
-// and each name for Once. These messages are duplicates:
+// Every send through a Box gets a unique [IDAttribute], and forwarding copies it. So [Box.Once]
+// identifies a job by that attribute together with the body, the group and the other attributes. A
+// job takes effect once for each combination of a queue's name and the name that you pass to
+// Box.Once.
+//
+// These messages are duplicates, and are skipped:
 //
 //   - a job that is delivered again, or redriven to its queue;
-//   - a job that Run has sent twice, or that was scheduled twice with one key and time, even if
-//     attributes other than its kind differ;
-//   - a job that differs only in the attributes of dead letters or traces, or in an envelope of
-//     Amazon SNS;
-//   - a dead letter whose job has taken effect in its source queue, under the same name for Once;
-//   - the second of two equal messages that were forwarded to one queue, because it looks like a
-//     retry. Use [Box.Send] for two jobs.
+//   - a job that Run has sent twice, or that was scheduled twice with the same key and time. In
+//     this case alone, attributes other than the kind may differ, because Box.Once can tell that
+//     both messages come from the Box itself;
+//   - a job that differs only in the attributes of dead letters or traces, or in being wrapped in
+//     an Amazon SNS envelope;
+//   - a dead letter whose job has taken effect in its source queue, under the same name for
+//     Box.Once;
+//   - the second of two equal messages that were forwarded to the same queue, because it looks like
+//     a retry. To send two jobs, use [Box.Send].
 //
-// These messages take effect:
+// These messages are not duplicates, and take effect:
 //
-//   - a job that is copied or redriven to a queue with another name;
-//   - a message with a forwarded IDAttribute, and another body, group or attribute;
-//   - a message that a handler inside Once has forwarded unchanged;
-//   - a redriven message without an IDAttribute. Once knows it only by the queue's id, which a
-//     redrive changes.
+//   - a job that is copied or redriven to a queue with a different name;
+//   - a forwarded message with a different body, group or attribute;
+//   - a message that a Box.Once handler has forwarded unchanged. It counts as a follow-up job, and
+//     not as a copy of the job that was being handled;
+//   - a redriven message without an IDAttribute. Box.Once knows such a message only by the id that
+//     the queue gave it, and a redrive changes that id.
 //
 // Take care in these cases:
 //
-//   - If a handler or tool copies a message and adds a changing attribute, such as a timestamp,
-//     each copy is a new job. Remove that attribute before Once gets the message.
-//   - If follow-up jobs are forwarded outside Once and differ only in attributes, Once takes them
-//     all from one copy of their parent. So do not drop that copy.
-//   - A message with the attribute dead-letter-source counts as a dead letter of that queue, unless
-//     the DataType is "String.parent". Once, [Box.Send] and [pubsub.Topic] set that type, and so
-//     does a Consumer for a job that was redriven to its queue. If you forward a dead letter in
-//     another way, remove the attribute. Otherwise the job is skipped if it has taken effect in its
-//     source, and an effect in another queue also counts for the source.
-//   - A Box tells unnamed queues in its process apart. After a restart it can confuse them, and
-//     skip a job.
-//   - Without a Consumer, or behind a wrapper that has no Unwrap, the queue is unknown. Then call
-//     Once with another name for each subscriber.
-//   - Once knows an envelope from an unknown queue only by the message's ID. So each subscriber
-//     takes the job, but a job that is sent twice or redriven can take effect twice. For a queue
-//     without a name, that can happen after a restart.
-//   - Once forgets a job after the OnceRetention of [Options], even if its queue has the Retention
-//     [memsqs.Forever].
+//   - Remove attributes that change, such as a timestamp added by a tool that copies messages,
+//     before Box.Once gets the message. Otherwise each copy is a new job.
+//   - Remove the attribute dead-letter-source when you forward a dead letter with a queue's Send or
+//     a Publisher. Otherwise the message counts as a job of its source queue too, so it is skipped
+//     if the job has taken effect there, and its own effect counts for that queue. Box.Once,
+//     [Box.Send] and [pubsub.Topic] take care of this for you, as does a Consumer for a redriven
+//     job; they change the attribute's DataType to "String.parent".
+//   - Suppose that a plain handler forwards several follow-up jobs that differ only in their
+//     attributes, and that their parent job is sent twice. Box.Once then accepts the follow-up jobs
+//     from only one of the two parents. So the handler must not drop a parent as a duplicate,
+//     because it could be the accepted one.
+//   - Give your queues names. A Box can tell unnamed queues in its process apart, but after a
+//     restart it can confuse them and skip a job.
+//   - Without a Consumer, or behind a wrapper that has no Unwrap, Box.Once cannot see which queue a
+//     message came from. If several queues get the job, pass a different name for each of them.
+//   - In that situation, Box.Once identifies an SNS envelope only by the message's ID. Every
+//     subscriber then takes the job, but a job that is sent twice or redriven can take effect
+//     twice. With a Consumer on an unnamed queue, that can happen only across a restart.
+//   - Box.Once forgets a job after the OnceRetention of [Options], even if its queue has the
+//     Retention [memsqs.Forever].
 //
 // # Time and order
 //
-// A message is due by the clock of the process that calls Run. A scheduled message joins its FIFO
-// group when it is due. Each message of one group takes its own call to the queue, and busy groups
-// take turns with the others.
+// The clock of the process that calls Run decides when a message is due. A scheduled message joins
+// its FIFO group at that time. Run sends only one message of each group per call to the queue,
+// which limits the speed of a single group. A busy group does not hold up the others.
 //
 // # Sharing a database
 //
-// A new Namespace starts empty. To move a running service into one, stop the service, move its rows
-// of memsqs_outbox in order and without their id, and copy memsqs_outbox_handled.
+// A new Namespace starts empty. To move a running service into a Namespace, stop the service, and
+// move its rows from memsqs_outbox to the table with the new prefix. Insert them in the order of
+// their ids, but without the id column. Also copy the rows of memsqs_outbox_handled to their new
+// table.
 //
-// On PostgreSQL, a schema for each service works like a Namespace: New creates the tables in the
-// first schema of the search_path. If it finds them only in a later schema, it cannot know whose
-// they are. Then set a Namespace for new tables, or ManualMigration to use those. Without either,
-// New fails. It only warns if the tables come from a migration tool, or from a release that had no
-// Namespace.
+// On PostgreSQL, a schema for each service works like a Namespace, because New creates the tables
+// in the first schema of the search_path. If New finds the tables only in a later schema, it cannot
+// know which service they belong to, and fails. Then either set a Namespace to create new tables,
+// or set ManualMigration to use the existing ones. New only warns, instead of failing, if the
+// tables come from a migration tool or from a release without namespaces.
 //
 // # Identities
 //
-//   - An outbox is a database, a schema and a Namespace. Keys, series and the names of queues and
-//     handlers belong to one outbox.
-//   - A row is its id and the microsecond of its creation. After a failover, ids are used again.
-//   - A job is its [IDAttribute] and its content. Handlers and topics copy the attribute. If a Box
-//     sends a job twice, only the attributes of one send count.
-//   - An effect is a job, the queue that has delivered it, and the name for [Box.Once]. For a dead
-//     letter, that queue is its source.
+// This summary is for readers of the source.
+//
+//   - An outbox is identified by a database, a schema and a Namespace. Keys, series, and the names
+//     of queues and handlers belong to one outbox.
+//   - A row is identified by its id and the microsecond of its creation, because ids are reused
+//     after a failover.
+//   - A job is identified by its [IDAttribute] and its content. Handlers and topics copy the
+//     attribute. If a Box sends a job twice with different attributes, only the first version that
+//     reaches Box.Once takes effect.
+//   - An effect is identified by a job, the queue that has delivered it, and the name for
+//     [Box.Once]. For a dead letter, that queue is its source queue.
+//
+// [The outbox]: https://github.com/memsqs/memsqs/blob/main/docs/outbox.md
 package outbox

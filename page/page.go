@@ -1,35 +1,41 @@
-// Package page shows queues in a web browser: their problems, their messages, and the history of each message.
-// It says why a job fails, and lets people retry or delete dead letters.
+// Package page is a web dashboard for the queues in your process. It shows their problems, their
+// messages and the history of each message. It explains why a job fails, and lets you retry or
+// delete dead letters.
 //
 //	http.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{orders, jobs}})
 //
-// People who can open the page can read, send and delete messages. So put the access control of your program around the
-// Handler, except on your own machine. The Handler refuses requests of other web sites.
+// Anyone who can open the dashboard can read, send and delete messages, so put your own
+// authentication around the Handler in production. The Handler refuses cross-origin requests
+// itself, and its forms carry no token, so exempt it from your CSRF middleware.
 //
-// The page works in every current browser. It makes no requests to other hosts.
+// The dashboard works in every current browser, and makes no requests to other hosts.
 //
 // # Errors and dead letters
 //
 // The errors of failed attempts come from a pubsub.Consumer in the same process. If the Consumer
-// uses package awssqs, only dead letters have a reason.
+// reaches the queue over the SQS protocol, as with package awssqs and the memsqs server, the
+// dashboard can show a reason only for dead letters.
 //
 // Such a Consumer sends a copy of each dead letter. If it follows a redrive policy, it names the
-// source in the attribute "dead-letter-source". The page retries the copy in that queue, if the
-// queue is on the page and still has this dead-letter queue. If the source is unknown, choose a
-// queue under "Retry in". The page does not recognise the dead letters of a topic's subscription,
-// and lists them as ordinary messages.
+// source queue in the attribute "dead-letter-source". Retry sends the copy back to that queue, if
+// the queue is on the dashboard and still uses this dead-letter queue. If the source is unknown,
+// choose a queue under "Retry in". The dashboard does not recognise the dead letters of a topic's
+// subscription, and lists them as ordinary messages.
 //
-// A retried dead letter gets a new id, loses its reason, and starts again at attempt 1. The same
-// holds for "Redrive" on the page. [memsqs.Queue.Redrive] and a message move task keep the reason.
+// When you retry or redrive a dead letter in the dashboard, it gets a new id, loses its reason, and
+// starts again at attempt 1. In contrast, [memsqs.Queue.Redrive] and the StartMessageMoveTask
+// operation of SQS keep the reason.
 //
-// Reasons count as one if they differ only in quoted texts, words with digits, mail addresses or
-// paths. So "status 404" and "status 500" become "status …"; search to tell them apart.
+// The dashboard groups reasons that differ only in quoted texts, numbers and ids, email addresses
+// or paths. It shows the oldest reason of each group, and the size of the group. So "status 404"
+// and "status 500" count as alike; use the search to tell them apart.
 //
 // # Long queues
 //
-// A view needs little memory however long the queue is, and reads only the bodies that it shows. A
-// list of a durable queue ends its page at 1 MiB of messages. A search reads all bodies, so its
-// results do not update by themselves. Counting reasons looks at each dead letter, but not at its body.
+// A view needs little memory however long the queue is, and reads only the bodies that it shows.
+// For a durable queue, a page of a list ends after 1 MiB of messages. A search reads all bodies, so
+// its results do not refresh by themselves. To count reasons, the dashboard looks at every dead
+// letter, but not at its body.
 package page
 
 import (

@@ -1,11 +1,12 @@
-// Package pubsub sends messages to queues and handles them. It works with the queues of package
-// memsqs and, through package awssqs, with those of Amazon SQS.
+// Package pubsub sends jobs to queues and handles them in a worker pool. It works with the queues
+// of package memsqs and, through package awssqs, with Amazon SQS. The guides [Services] and
+// [Recipes] show it at work.
 //
 // # Sending and handling
 //
 // A [Kind] names a type of job. Send a value of that type, and let a [Consumer] call its handler:
 //
-//	var welcome = pubsub.Kind[User]("welcome")
+//	const welcome pubsub.Kind[User] = "welcome"
 //
 //	err := welcome.Send(ctx, queue, User{Name: "Ada"})
 //
@@ -13,130 +14,157 @@
 //	err = consumer.Run(ctx)
 //
 // The Consumer runs ten handlers at a time, and deletes a message when its handler returns nil. A
-// handler can take up to 12 hours. When ctx is done, Run waits for the handlers and returns.
+// handler can take up to 12 hours. When ctx is done, Run shuts down gracefully: it waits for the
+// running handlers, and then returns.
 //
-// A message can arrive more than once, for example after a crash. Write handlers that can do the
-// same work twice.
+// Delivery is at-least-once. A message can arrive again, for example after a crash, so handlers
+// must be idempotent.
 //
 // # Retries
 //
-// The result of a handler decides what happens to its message:
+// When a handler fails, its error decides what happens to the message:
 //
-//   - After an error or a panic, the message comes back later. The Consumer's Backoff says when: by
-//     default after about a second, and then twice as late each time, up to five minutes.
-//   - After [RetryAfter], it comes back at the time that the handler has chosen.
-//   - After a [Permanent] error, it goes to the dead-letter queue at once.
+//   - After an ordinary error or a panic, the message is tried again after the Consumer's Backoff.
+//     By default, that starts at about a second and doubles with each attempt, up to five minutes.
+//   - After [RetryAfter], the message is tried again at the time that the handler has chosen.
+//   - After a [Permanent] error, the message goes to the dead-letter queue at once.
 //
 // If a service that all handlers need is down, call [Consumer.Pause]. Messages use up no attempts
-// while they wait.
+// while the Consumer is paused.
 //
 // # Dead letters
 //
-// Some messages can never be handled. Let them go to a dead-letter queue, where you can look at them.
-// For a queue in process, set DeadLetterQueue and MaxReceiveCount in its [memsqs.Config]. On Amazon
-// SQS, give the queue a redrive policy. A Consumer reads these settings from the queue.
+// Some messages can never be handled. A dead-letter queue keeps them out of the way until you can
+// look at them. For a queue in your process, set DeadLetterQueue and MaxReceiveCount in its
+// [memsqs.Config]. On Amazon SQS, give the queue a redrive policy. The Consumer reads these
+// settings from the queue.
 //
 // A message becomes a dead letter after a Permanent error, or when the last of MaxReceiveCount
-// attempts has failed. The dead letter says what went wrong: it has the attributes
-// [DeadLetterReason] and [DeadLetterReceiveCount]. When the cause is repaired, move the messages
-// back with Redrive.
+// attempts has failed. The attributes [DeadLetterReason] and [DeadLetterReceiveCount] record the
+// failure. When you have fixed the cause, move the messages back with the queue's Redrive method.
+//
+// To log and delete such messages instead of keeping them, set the Consumer's DeadLetterQueue to
+// [Discard].
 //
 // # The parts
 //
-//   - A [Consumer] calls a handler for each message, and deletes the message when the handler has
-//     succeeded. It runs handlers concurrently, and tries again when one fails.
-//     [Consumer.Health] tells a readiness probe whether it works.
-//   - [Batch] makes a handler that gets many messages at once.
-//   - A [Kind] makes messages of Go values, and [ByKind] passes them to typed handlers.
-//   - [Messages] is a loop over messages, for tools and tests.
-//   - A [Publisher] sends messages. It tries again when a call fails, and chooses the ids that a
-//     FIFO queue needs.
-//   - A [Topic] sends each message to several queues, which can have filters. A [FIFOTopic] accepts
-//     only FIFO queues.
+//   - A [Consumer] runs handlers concurrently, deletes each message whose handler succeeds, and
+//     retries the others. It can enforce a rate limit, and [Consumer.Health] serves a readiness
+//     probe.
+//   - A [Kind] encodes Go values as messages, and [ByKind] passes them to typed handlers.
+//   - [Batch] makes a handler that gets many messages in one call.
+//   - [Messages] is an iterator over the messages of a queue, for tools and tests.
+//   - A [Publisher] sends messages. It retries failed calls, and chooses the ids that a FIFO queue
+//     needs.
+//   - A [Topic] fans each message out to several queues, which can have filters. A [FIFOTopic]
+//     accepts only FIFO queues.
 //
 // # Priorities
 //
-// For messages with priorities, use a queue for each priority, and a Consumer with its own number
-// of handlers for each queue. Then urgent messages never wait for others.
+// Messages have no priority. Use one queue for each priority, and give each queue a Consumer with
+// its own handlers, so that urgent messages never wait for others.
 //
 // # Amazon SQS
 //
-// A program works the same with a queue in process and with one of Amazon SQS, with these
+// A program works the same way on Amazon SQS as with a queue in its process, except for these
 // differences:
 //
-//   - A standard queue can deliver a message twice, even when everything works.
-//   - SQS counts in whole seconds. Shorter times are rounded up, for example those of a [Backoff].
-//   - Calls cost money. A Consumer uses few: when it is busy, a call to a standard queue has up to
-//     ten messages, and a delete waits up to a second for others. Prefetch fills the receives, too.
-//   - From a FIFO queue, a Consumer receives one message per call. A larger call would take the
-//     messages behind a failing one, and use up their attempts. SQS allows a FIFO queue 300 receives
-//     a second, which limits it to about 300 messages a second, except in high throughput mode.
-//   - The HTTP client of the AWS SDK keeps only 10 connections. If a Consumer needs more calls at the
-//     same time, it opens new connections all the time. For 50 handlers or more, increase
-//     MaxIdleConnsPerHost of the HTTP client, or reduce MaxCalls.
-//   - A Consumer asks for the settings of its queues when a message fails or waits. It follows a
-//     change within a minute. Without the permission sqs:GetQueueAttributes, it cannot tell that a
-//     message would expire, and asks again every ten minutes.
+//   - A standard queue can deliver a message twice, even when nothing has failed.
+//   - SQS counts in whole seconds, so other durations, such as those of a [Backoff], are rounded
+//     up.
+//   - Calls cost money, so a busy Consumer batches them. On a standard queue, a delete waits up to
+//     a second so that up to ten can share a call. With Prefetch, each receive asks for ten
+//     messages too.
+//   - From a FIFO queue, a Consumer receives one message per call. A larger receive would also take
+//     the messages behind a failing one, and use up their attempts. SQS allows 300 receives per
+//     second on a FIFO queue, so that is also the limit for messages, except in high throughput
+//     mode.
+//   - The HTTP client of the AWS SDK keeps only 10 idle connections, so a Consumer that makes more
+//     concurrent calls keeps opening new ones. For 50 handlers or more, raise MaxIdleConnsPerHost
+//     of the HTTP client, or lower the Consumer's MaxCalls.
+//   - A Consumer reads the redrive policy and the retention when it needs them, for example after a
+//     failure, and notices a change within a minute. Without the permission sqs:GetQueueAttributes,
+//     it cannot tell when a message will expire, and retries that call every ten minutes.
 //
-// To make a dead letter on SQS, a Consumer sends a copy and deletes the message. It needs
-// sqs:GetQueueAttributes for its queue, and sqs:SendMessage for the dead-letter queue. Without them,
-// SQS makes the dead letters, which have no reason and call no hook. SQS also does so if a wrapper
-// has changed the message, or if the message has no room for [DeadLetterSource]. To always send a
-// copy of the message as the handler got it, set the Consumer's DeadLetterQueue and MaxReceiveCount.
+// To make a dead letter on SQS, a Consumer sends a copy to the dead-letter queue and deletes the
+// original. For that it needs sqs:GetQueueAttributes on its queue and sqs:SendMessage on the
+// dead-letter queue. Without these permissions, SQS moves the message itself; the dead letter then
+// carries no failure reason, and no hook is called. The same happens if your own wrapper of the
+// queue (see [Sender]) has changed the message, or if the message has no room for the attribute
+// [DeadLetterSource]. To always send a copy of the message as the handler got it, set the
+// Consumer's DeadLetterQueue and MaxReceiveCount.
 //
-// SQS does not know where a copy came from, so a redrive must name the queue to which it should go.
-// Only package page and the Redrive of package awssqs read [DeadLetterSource].
+// SQS does not know where a copy came from, so name the destination when you redrive with the tools
+// of AWS. The Redrive of package awssqs and the dashboard find the destination in
+// [DeadLetterSource].
 //
 // # Promises
 //
-// These promises hold with any combination of settings, and with [Batch].
+// These promises hold with any combination of settings, and with [Batch], subject to the exceptions
+// in the next section.
 //
-//  1. A message is deleted only if its handler has succeeded for that very message, or if it is
-//     safe in a dead-letter queue. One message's error never decides about another.
-//  2. Each message that the Consumer receives reaches a handler. The message may have to wait: in a
-//     Batch, during a pause, for the Rate, or because of Prefetch. The Consumer then keeps it, even
-//     at a stop, because giving it back would use up an attempt. So waiting and stopping never
+//  1. A message is deleted only if its handler has succeeded for that very message, if it is safe
+//     in a dead-letter queue, or if it would have become a dead letter and the DeadLetterQueue is
+//     [Discard]. The error of one message never decides the outcome of another.
+//  2. Every message that the Consumer receives reaches a handler. The message may wait first: in a
+//     Batch, during a pause, for the Rate, or because of Prefetch. The Consumer never gives a
+//     waiting message back, because that would use up an attempt. At a shutdown, it starts the
+//     handler instead, with one second to run if the Grace is over. So waiting and stopping never
 //     turn an untried message into a dead letter.
-//  3. No message leaves silently. When its last attempt fails or is interrupted, the dead letter
-//     has a reason, and the hook DeadLettered is called. An attempt is also the last one if the
-//     message would expire before the next. Without a dead-letter queue, the Consumer then logs an
-//     error. It warns once if the dead-letter queue would not keep a message any longer.
-//  4. Every configured time is exact in a [testing/synctest] bubble, from a millisecond to hours.
-//     A backoff is at most 12 hours.
-//  5. Run returns within Grace plus 6 seconds if its handlers obey their contexts, whatever the
-//     queue and the dead-letter queue do. A stop hands an unfinished batch to its handler at once.
-//     Drain returns as soon as nothing is left, and not before.
-//  6. A Consumer never runs two handlers for one message or one FIFO group, even if a handler
-//     ignores its timeout. So one message can block at most one handler.
-//  7. The Consumer keeps a message through an outage that ends 3 seconds before its visibility
-//     timeout does. If the answer to a FIFO receive is lost, it repeats the receive with its
-//     attempt id.
-//  8. A Publisher gets every valid message into a queue that has room for it, and tries again after
-//     every error that the AWS SDK calls retryable. All FIFO queues of a Topic see a group in the
-//     same order. A send to a [memsqs.Limit] with Wait waits as long as its context allows.
+//  3. No message that the Consumer has received leaves silently. When its last attempt fails or is
+//     interrupted, the dead letter gets a reason, and the hook DeadLettered is called. An attempt
+//     also counts as the last one if the message would expire before the next; without a
+//     dead-letter queue, the Consumer then logs an error. It warns once if the retention of the
+//     dead-letter queue is too short to keep a message any longer. If messages expire while they
+//     wait in a queue in your process, the Consumer logs how many, at most once a minute and when
+//     it stops.
+//  4. Every configured duration, from a millisecond to hours, is exact in a [testing/synctest]
+//     bubble, apart from the jitter of [Exponential] and the whole seconds of SQS. A backoff is at
+//     most 12 hours.
+//  5. Run returns within Grace plus 6 seconds if its handlers obey their contexts, however the
+//     queue and the dead-letter queue behave. A shutdown passes an incomplete batch to its handler
+//     at once. Drain returns as soon as the queue is empty, and not before.
+//  6. A Consumer never runs two handlers concurrently for one message or one FIFO group, even if a
+//     handler ignores its timeout. A message whose handler hangs therefore occupies only one slot
+//     of the Concurrency.
+//  7. The Consumer keeps a message hidden from other receivers through an outage of the queue,
+//     provided that the outage ends 3 seconds before the visibility timeout does. If the response
+//     to a FIFO receive is lost, the Consumer repeats the receive with the same attempt id.
+//  8. A Publisher accepts every valid message for which the queue has room. Within its Attempts, it
+//     retries after every error that the AWS SDK considers retryable. All FIFO queues of a Topic
+//     see a group in the same order. A send to a full queue whose [memsqs.Limit] has Wait blocks
+//     for as long as its context allows.
 //
 // # Exceptions
 //
 // Some things are beyond the Consumer's control:
 //
-//   - Amazon SQS goes on with a long poll after its client has left. For up to 20 seconds after a
-//     stop, that poll can take messages, which come back after the VisibilityTimeout. They have
-//     used up a receive, as after a lost answer from a standard queue. So allow at least two.
-//   - The same happens if an HTTP client or a proxy cuts a long poll. The Consumer then learns to
-//     poll for less. To prevent it, set WaitTime below their timeout.
+//   - Amazon SQS does not report expired messages, so the Consumer cannot log the expiry of a
+//     message that waits there, for example behind its FIFO group or during a pause. The same
+//     applies behind a wrapper without Unwrap. Set an alert on the age of the oldest message.
+//   - Amazon SQS continues a long poll after its client has disconnected. For up to 20 seconds
+//     after a shutdown, that poll can take messages, which come back after the VisibilityTimeout
+//     and have used up an attempt. A lost response from a standard queue has the same effect. So
+//     allow at least two attempts.
+//   - The same happens if an HTTP client or a proxy cuts a long poll short. The Consumer then
+//     learns to use shorter polls. To prevent the problem, set WaitTime below that timeout.
 //   - If the process dies or the visibility timeout ends during a last attempt, the queue makes the
-//     dead letter itself, without [DeadLetterReason]. The Consumer reports a lost lease if it still runs.
-//   - The reason is missing, too, if an outage has kept the Consumer from reading the redrive policy.
+//     dead letter itself, without [DeadLetterReason]. If the Consumer is still running, it calls
+//     the hook LeaseLost.
+//   - The reason is also missing if an outage has kept the Consumer from reading the redrive
+//     policy.
 //   - If a Consumer cannot delete a message after it has sent a copy to the dead-letter queue, the
 //     message is in both queues.
-//   - If the dead-letter queue is down after a last attempt, the Consumer keeps the message and tries
-//     for an hour. Then it logs an error and gives the message back.
-//   - A stop waits for a receive on a slow disk until a second after the Grace. After that, the
-//     messages have used up a receive.
-//   - A message with ten attributes, or of the largest size, has no room for a reason. The hook and
-//     the log still have the error.
-//   - A handler that never returns blocks its message and its FIFO group. The blocked message then
-//     uses up a receive every 12 hours. So do prefetched messages if no handler returns.
-//   - A message can expire while it waits in the queue, for example behind its FIFO group or during
-//     a pause. Watch the age of the oldest message.
+//   - If the dead-letter queue is down after a last attempt, the Consumer keeps the message and
+//     retries for an hour. Then it logs an error and gives the message back.
+//   - A shutdown waits for a receive on a slow disk until one second after the Grace. If the
+//     receive takes longer, its messages have used up an attempt.
+//   - A message with ten attributes, or of the maximum size, has no room for a reason. The hook and
+//     the log still get the error.
+//   - A handler that never returns blocks its message and its FIFO group. The message then loses an
+//     attempt every 12 hours, because it cannot be hidden for longer. If all handlers hang, the
+//     same happens to prefetched messages.
+//
+// [Services]: https://github.com/memsqs/memsqs/blob/main/docs/services.md
+// [Recipes]: https://github.com/memsqs/memsqs/blob/main/docs/recipes.md
 package pubsub

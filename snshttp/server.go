@@ -1,14 +1,16 @@
-// Package snshttp serves the part of Amazon SNS that leads to SQS: topics whose subscribers are
+// Package snshttp serves the part of Amazon SNS that feeds SQS: topics whose subscribers are
 // queues. Use it to develop and test programs that use the SNS client of an AWS SDK.
 //
-// [Serve] adds topics to a server of package sqshttp. The server then answers the clients of both
-// services, on its address or in a [testing/synctest] bubble. Its options, its store, its failures
-// on demand and its Reset apply to topics too.
+// [Serve] adds topics to a server of package sqshttp. That server then answers the clients of both
+// services, at its address or in a [testing/synctest] bubble. The server's options, store, injected
+// failures and Reset method apply to topics too.
 //
-// When Publish returns, the message is in the queues. The server never makes a request of its own,
-// and the signature in an envelope is a placeholder that no verifier accepts.
+// When Publish returns, the message is already in the queues. The server never makes outgoing
+// requests. The signature in an envelope is a placeholder, which no verifier accepts.
 //
-// The file docs/sns.md in the repository has the rules, and the differences from Amazon SNS.
+// The guide [SNS topics] has the rules, and the differences from Amazon SNS.
+//
+// [SNS topics]: https://github.com/memsqs/memsqs/blob/main/docs/sns.md
 package snshttp
 
 import (

@@ -1,14 +1,16 @@
-// Package awssqstest tests programs that use Amazon SQS. It has clients of the AWS SDK whose calls are answered in the process, by
-// queues of package memsqs.
+// Package awssqstest provides real AWS SDK clients for tests. Their calls are answered inside the
+// process, by queues of package memsqs.
 //
 //	q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
-//	client := awssqstest.ClientOf(t, q) // a real *sqs.Client, for the program under test
+//	client := awssqstest.ClientOf(t, q) // A real *sqs.Client for the code under test.
 //
 // The queue replaces a mock: [memsqstest.Inputs] returns the inputs of the calls, [memsqstest.Take]
-// returns a message in flight, and [memsqstest.Queue.Fail] makes calls fail.
+// returns a received message, and [memsqstest.Queue.Fail] makes calls fail.
 //
-// Calls use no socket and start no goroutine. So in a [testing/synctest] bubble, a visibility timeout of twelve hours takes no
-// time. docs/testing.md is a guide with tests to copy.
+// Calls use no socket and start no goroutine, so they work in a [testing/synctest] bubble, where a
+// 12-hour visibility timeout takes no real time. The guide [Testing] has tests that you can copy.
+//
+// [Testing]: https://github.com/memsqs/memsqs/blob/main/docs/testing.md
 package awssqstest
 
 import (

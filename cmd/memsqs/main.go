@@ -1,5 +1,5 @@
-// Memsqs is a local endpoint of Amazon SQS. Use it to develop and test programs in any language
-// without an AWS account. It keeps queues in memory, or in a file.
+// Memsqs is a local emulator of Amazon SQS and SNS. Use it to develop and test programs in any
+// language without an AWS account. It keeps its queues in memory or in an SQLite file.
 //
 // Usage:
 //
