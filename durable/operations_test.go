@@ -33,7 +33,7 @@ func openWhenFree(ctx context.Context, path string) (*Store, error) {
 }
 
 func moveMessages(ctx context.Context, store *Store, oldName string, to memsqs.AnyQueue) error {
-	old, err := store.Queue(memsqs.Config{Name: oldName, Retention: 14 * 24 * time.Hour})
+	old, err := store.Queue(memsqs.Config{Name: oldName, Retention: memsqs.Forever})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@
 // The blocks of a page are one package. A block has declarations, or the statements of a function
 // that returns an error. Snippets adds the imports. A page can declare more names in a comment that
 // starts with the line "<!-- go". The imports of such a comment apply to the blocks after it.
+//
+// A block that starts with "package main" must also compile alone, with only its own imports.
 package main
 
 import (
@@ -26,6 +28,7 @@ var (
 	blockPattern     = regexp.MustCompile("(?ms)^ *(?:```|<!-- )go\n(.*?)^ *(?:```|-->)")
 	importsPattern   = regexp.MustCompile(`(?m)^(package \w+|import (\([^)]*\)|.*))$`)
 	importPattern    = regexp.MustCompile(`(?:import )?(?:(\w+) )?"(.+)"`)
+	programPattern   = regexp.MustCompile("(?s)```go\n(package main\n.*?)```")
 	undefinedPattern = regexp.MustCompile(`(?m)(\d+\.go):\d+:\d+: undefined: (\w+)`)
 )
 
@@ -98,11 +101,32 @@ func parse(text string, packages map[string]string) map[string]block {
 	return blocks
 }
 
+// vetProgram checks a complete program exactly as a reader would copy it.
+func vetProgram(source []byte) error {
+	dir, err := os.MkdirTemp(".", "_snippets") // in the workspace
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := os.WriteFile(filepath.Join(dir, "main.go"), source, 0o666); err != nil {
+		return err
+	}
+	if out, err := exec.Command("go", "vet", dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
+}
+
 // compile compiles the blocks of a page. The compiler's errors tell which imports are missing.
 func compile(page string, packages map[string]string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
+	}
+	for _, program := range programPattern.FindAllSubmatch(text, -1) {
+		if err := vetProgram(program[1]); err != nil {
+			return err
+		}
 	}
 	blocks := parse(string(text), packages)
 	fmt.Printf("%s: %d blocks\n", page, len(blocks))

@@ -63,8 +63,8 @@ func TestFailedDelete(t *testing.T) {
 
 func TestProgram(t *testing.T) {
 	endpoint := memsqstest.Serve(t, memsqstest.ServeOptions{})
-	dead := endpoint.NewQueue(memsqs.Config{Name: "dead"})
-	q := endpoint.NewQueue(memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 3})
+	dead := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: "dead"}))
+	q := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 3}))
 	go runProgram(t.Context(), endpoint.QueueURL("orders"), ship)
 	q.Put("poison")
 	q.Wait(time.Hour, "poison", memsqs.EventMoved)

@@ -1,12 +1,12 @@
-// These tests try the recipes of docs/services.md. This file has their code.
+// These tests run the code of the guides for services. Each file whose name starts with "guide" is a
+// copy of that code; this one has docs/services.md, and a function of docs/outbox.md.
 package services_test
 
 import (
 	"context"
-	"crypto/cipher"
-	"encoding/base64"
-	"encoding/json"
+	"database/sql"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
@@ -22,21 +22,26 @@ import (
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
+// Mail is the data of a job. It travels as JSON, so its fields must be exported.
 type Mail struct{ To, Text string }
 
+// mailJob ties the name "mail" to the type Mail, for senders and handlers alike.
 const mailJob pubsub.Kind[Mail] = "mail"
 
+// sendMail handles a job. After an ordinary error, the job is tried again.
 func sendMail(ctx context.Context, m memsqs.Message, mail Mail) error {
 	if !strings.Contains(mail.To, "@") {
-		return pubsub.Permanent(fmt.Errorf("%q is not an address", mail.To))
+		return pubsub.Permanent(fmt.Errorf("%q is not an address", mail.To)) // A retry would not help.
 	}
 	log.Printf("to %s: %s", mail.To, mail.Text)
 	return nil
 }
 
+// welcome sends a job for each request.
 func welcome(jobs pubsub.Sender) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := mailJob.Send(r.Context(), jobs, Mail{To: r.FormValue("to"), Text: "welcome"}); err != nil {
@@ -45,27 +50,30 @@ func welcome(jobs pubsub.Sender) http.HandlerFunc {
 	}
 }
 
+// newConsumer returns the worker pool. ByKind takes one route for each kind of job.
 func newConsumer(jobs pubsub.Receiver) *pubsub.Consumer {
 	return &pubsub.Consumer{
 		Queue:   jobs,
 		Handler: pubsub.ByKind(mailJob.Route(sendMail)),
-		Backoff: pubsub.Exponential(time.Minute, time.Hour), // so that the attempts outlast a short outage
+		Backoff: pubsub.Exponential(time.Minute, time.Hour),
 	}
 }
 
+// openQueues opens the queue of jobs, and the dead-letter queue that gets a job after five failures.
 func openQueues(newQueue func(memsqs.Config) (*memsqs.Queue, error)) (jobs, dead *memsqs.Queue, err error) {
-	dead, err = newQueue(memsqs.Config{Name: "jobs-dead", Retention: 14 * 24 * time.Hour})
+	dead, err = newQueue(memsqs.Config{Name: "jobs-dead", Retention: memsqs.Forever})
 	if err != nil {
 		return nil, nil, err
 	}
-	jobs, err = newQueue(memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 5})
+	jobs, err = newQueue(memsqs.Config{Name: "jobs", Retention: memsqs.Forever, DeadLetterQueue: dead, MaxReceiveCount: 5})
 	return jobs, dead, err
 }
 
 func TestBadAddressBecomesADeadLetter(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
-		dead := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs-dead"})
-		jobs := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 5})
+		queue, dead, err := openQueues(memsqs.NewQueue)
+		require.NoError(t, err)
+		jobs := memsqstest.Watch(t, queue)
 		welcome(jobs)(httptest.NewRecorder(), httptest.NewRequest("POST", "/welcome?to=nobody", nil))
 		require.Equal(t, "nobody", memsqstest.RequireJob(t, jobs, mailJob).To)
 
@@ -74,92 +82,64 @@ func TestBadAddressBecomesADeadLetter(t *testing.T) {
 	})
 }
 
-func pauseWhileDown(ctx context.Context, c *pubsub.Consumer, ping func(context.Context) error) {
-	for ctx.Err() == nil {
-		round, cancel := context.WithTimeout(ctx, 10*time.Second)
-		if err := ping(round); err != nil {
-			c.Pause(time.Minute)
-		} else {
-			c.Resume()
-		}
-		<-round.Done()
-		cancel()
-	}
-}
-
 func ready(c *pubsub.Consumer) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if h := c.Health(); !h.Running || h.Err != nil {
+		h := c.Health()
+		if !h.Running || h.LastAnswer.IsZero() || h.Err != nil {
 			http.Error(w, "not ready", http.StatusServiceUnavailable)
 		}
 	}
 }
 
-func chooseQueue(ctx context.Context, where string) (jobs pubsub.Queue, done func() error, err error) {
-	newQueue, done := memsqs.NewQueue, func() error { return nil }
-	if strings.Contains(where, "://") {
-		cfg, err := config.LoadDefaultConfig(ctx) // github.com/aws/aws-sdk-go-v2/config
-		return awssqs.NewQueue(sqs.NewFromConfig(cfg), where), done, err
-	} else if where != "memory" {
-		store, err := durable.Open(where, durable.Options{})
+func chooseQueue(ctx context.Context, where string) (jobs, dead pubsub.Queue, done func() error, err error) {
+	nothingToClose := func() error { return nil }
+	switch {
+	case where == "memory":
+		jobs, dead, err = openQueues(memsqs.NewQueue)
+		return jobs, dead, nothingToClose, err
+	case strings.Contains(where, "://"):
+		cfg, err := config.LoadDefaultConfig(ctx)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
-		newQueue, done = store.Queue, store.Close
+		client := sqs.NewFromConfig(cfg)
+		return awssqs.NewQueue(client, where), awssqs.NewQueue(client, where+"-dead"), nothingToClose, nil
 	}
-	jobs, _, err = openQueues(newQueue)
-	return jobs, done, err
+	store, err := durable.Open(where, durable.Options{})
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	jobs, dead, err = openQueues(store.Queue)
+	if err != nil {
+		store.Close()
+		return nil, nil, nil, err
+	}
+	return jobs, dead, store.Close, nil
 }
 
-type Event struct {
-	Type   string          `json:"detail-type"`
-	Detail json.RawMessage `json:"detail"`
-}
-
-func eventRoute(ship func(ctx context.Context, order int) error) pubsub.Route {
-	return pubsub.Kind[Event]("").Route(func(ctx context.Context, m memsqs.Message, e Event) error {
-		if e.Type != "Order Paid" {
-			return fmt.Errorf("unknown event %q", e.Type)
+func printDeadLetters(ctx context.Context, w io.Writer, dead pubsub.Receiver) error {
+	in := memsqs.ReceiveInput{MaxMessages: 10, WaitTime: new(2 * time.Second), VisibilityTimeout: new(time.Minute)}
+	for range 10 {
+		msgs, err := dead.Receive(ctx, in)
+		if err != nil || len(msgs) == 0 {
+			return err
 		}
-		var detail struct{ Order int }
-		if err := json.Unmarshal(e.Detail, &detail); err != nil {
-			return pubsub.Permanent(err)
+		for _, m := range msgs {
+			fmt.Fprintf(w, "%q: %q\n", m.Body, m.Attributes[pubsub.DeadLetterReason].StringValue)
 		}
-		return ship(ctx, detail.Order)
-	})
-}
-
-type encrypted struct {
-	pubsub.Queue
-	aead cipher.AEAD // from cipher.NewGCMWithRandomNonce
-}
-
-func (q encrypted) Unwrap() pubsub.Queue { return q.Queue }
-
-func (q encrypted) seal(in memsqs.SendInput) memsqs.SendInput {
-	in.Body = base64.StdEncoding.EncodeToString(q.aead.Seal(nil, nil, []byte(in.Body), nil))
-	return in
-}
-
-func (q encrypted) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
-	return q.Queue.Send(ctx, q.seal(in))
-}
-
-func (q encrypted) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
-	sealed := make([]memsqs.SendInput, len(in))
-	for i := range in {
-		sealed[i] = q.seal(in[i])
 	}
-	return q.Queue.SendBatch(ctx, sealed)
+	return nil
 }
 
-func (q encrypted) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
-	msgs, err := q.Queue.Receive(ctx, in)
-	for i, m := range msgs {
-		sealed, _ := base64.StdEncoding.DecodeString(m.Body)
-		if body, err := q.aead.Open(nil, nil, sealed, nil); err == nil {
-			msgs[i].Body = string(body)
-		} // Any other body reaches its route as it is. Unless it is JSON, it becomes a dead letter.
+func sendFromCommand(ctx context.Context, db *sql.DB, mail Mail) error {
+	// The outbox checks each job against its queue, so give it a stand-in: standard or FIFO, like the real queue.
+	standIn, err := memsqs.NewQueue(memsqs.Config{Name: "jobs"})
+	if err != nil {
+		return err
 	}
-	return msgs, err
+	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": standIn}})
+	if err != nil {
+		return err
+	}
+	return mailJob.Send(ctx, box.Sender(db, "jobs"), mail)
 }

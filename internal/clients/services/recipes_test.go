@@ -7,16 +7,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"io"
-	"log"
-	"net/http"
-	"net/http/httptest"
-	"os"
+	"log/slog"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,62 +22,207 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-func TestMain(m *testing.M) {
-	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	log.SetOutput(io.Discard)
-	m.Run()
+func TestBestEffortJobIsTriedThreeTimes(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs := newQueue(t)
+		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}))
+		c := newBestEffortConsumer(jobs)
+		c.Handler = func(context.Context, memsqs.Message) error { return errors.New("down") }
+		require.NoError(t, c.Drain(t.Context()))
+		assert.EqualValues(t, 3, jobs.Stats().Received)
+		assert.EqualValues(t, 1, jobs.Stats().Deleted)
+	})
 }
 
-func TestGuideHasTheseRecipes(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/services.md")
-	require.NoError(t, err)
-	code, err := os.ReadFile("guide_test.go")
-	require.NoError(t, err)
-	blocks := regexp.MustCompile("(?s)```go\n((?:func|type) .*?)```").FindAllStringSubmatch(string(guide), -1)
-	require.NotEmpty(t, blocks)
-	for _, block := range blocks {
-		if !strings.HasPrefix(block[1], "func run(") { // it takes a fixed port
-			require.Contains(t, string(code), block[1])
+// hang is a handler that returns only when its context is done.
+func hang(ctx context.Context, _ memsqs.Message) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestOneKindHasItsOwnLimits(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, dead := inMemory(t)
+		for _, kind := range []pubsub.Kind[int]{"limited", "other"} {
+			require.NoError(t, kind.Send(t.Context(), jobs, 1))
 		}
-	}
-}
-
-// inMemory returns the queues of the guide.
-func inMemory(t *testing.T) (jobs, dead *memsqs.Queue) {
-	jobs, dead, err := openQueues(memsqs.NewQueue)
-	require.NoError(t, err)
-	return jobs, dead
-}
-
-func TestSameJobRunsOnEachQueue(t *testing.T) {
-	endpoint := memsqstest.Serve(t, memsqstest.ServeOptions{})
-	endpoint.NewQueue(memsqs.Config{Name: "jobs"})
-	file := filepath.Join(t.TempDir(), "queues.db")
-	for _, where := range []string{"memory", file, endpoint.QueueURL("jobs")} {
-		jobs, done, err := chooseQueue(t.Context(), where)
-		require.NoError(t, err)
-		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "ann@example.com"}))
-
-		var got Mail
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		c := newConsumer(jobs)
-		c.Handler = pubsub.ByKind(mailJob.Route(func(_ context.Context, _ memsqs.Message, m Mail) error {
-			got = m
-			stop()
-			return nil
-		}))
+		c.HandlerTimeout = time.Minute
+		c.Handler = pubsub.ByKind(
+			withLimits(pubsub.Route{Kind: "limited", Handler: hang}, 2, 10*time.Second),
+			pubsub.Route{Kind: "other", Handler: hang},
+		)
+		var mu sync.Mutex
+		attempts := make(map[string][]time.Duration)
+		c.Hooks.Handled = func(m memsqs.Message, _ error, took time.Duration) {
+			mu.Lock()
+			defer mu.Unlock()
+			kind := m.Attributes[pubsub.KindAttribute].StringValue
+			attempts[kind] = append(attempts[kind], took)
+		}
+		require.NoError(t, c.Drain(t.Context()))
+		assert.Equal(t, slices.Repeat([]time.Duration{10 * time.Second}, 2), attempts["limited"])
+		assert.Equal(t, slices.Repeat([]time.Duration{time.Minute}, 5), attempts["other"])
+		assert.Equal(t, 2, dead.Stats().Messages)
+	})
+}
+
+func TestJobsBehindAHangingOneDieAfterThreeDays(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		store, err := durable.Open(filepath.Join(t.TempDir(), "queues.db"), durable.Options{SyncInterval: time.Hour})
+		require.NoError(t, err)
+		defer store.Close()
+		c, jobs, dead, err := newWebhookConsumer(store, pubsub.Route{Kind: "mail", Handler: hang})
+		require.NoError(t, err)
+		for range 500 {
+			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}, pubsub.WithGroup("ann")))
+		}
+		start := time.Now()
+		c.Hooks.DeadLettered = func(memsqs.Message, error) { assert.Greater(t, time.Since(start), 72*time.Hour) }
+		require.NoError(t, c.Drain(t.Context()))
+		assert.Less(t, time.Since(start), 73*time.Hour+time.Minute, "at most one backoff later")
+		require.Equal(t, 500, dead.Stats().Messages)
+		assert.Contains(t, dead.Peek(1)[0].Attributes[pubsub.DeadLetterReason].StringValue, "not delivered within 72h")
+	})
+}
+
+func TestHangingEndpointsDoNotDelayOthers(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		store, err := durable.Open(filepath.Join(t.TempDir(), "queues.db"), durable.Options{SyncInterval: time.Hour})
+		require.NoError(t, err)
+		defer store.Close()
+		const ping pubsub.Kind[int] = "ping"
+		c, jobs, _, err := newWebhookConsumer(store,
+			pubsub.Route{Kind: "mail", Handler: hang},
+			ping.Route(func(context.Context, memsqs.Message, int) error { return nil }),
+		)
+		require.NoError(t, err)
+		for endpoint := range 30 {
+			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}, pubsub.WithGroup(fmt.Sprint(endpoint))))
+		}
+		require.NoError(t, ping.Send(t.Context(), jobs, 1, pubsub.WithGroup("healthy")))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
 		require.NoError(t, c.Run(ctx))
-		stop()
-		assert.Equal(t, "ann@example.com", got.To, where)
-		require.NoError(t, done())
-	}
-	assert.FileExists(t, file)
-	assert.Zero(t, endpoint.Queue("jobs").Stats().Messages)
+		assert.EqualValues(t, 1, jobs.Stats().Deleted)
+	})
+}
+
+func TestUrgentJobsDoNotWaitForOthers(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		urgent, _ := inMemory(t)
+		other := memsqstest.NewQueue(t, memsqs.Config{})
+		other.Fail(-1, "ReceiveMessage", memsqstest.NoAnswer)
+		for _, q := range []pubsub.Sender{other, urgent} {
+			require.NoError(t, mailJob.Send(t.Context(), q, Mail{To: "ann@example.com"}))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.NoError(t, runWithPriority(ctx, urgent, other))
+		assert.Zero(t, urgent.Stats().Messages)
+		assert.Equal(t, 1, other.Stats().Messages)
+	})
+}
+
+func TestManyRequestsCauseOneRunAfterTheLast(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs := newFIFOQueue(t)
+		request := func(customer string) {
+			assert.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}, pubsub.WithGroup(customer)))
+			time.Sleep(time.Second)
+		}
+		for range 50 {
+			request("ann")
+		}
+		request("bob")
+
+		var runs []string
+		c := newConsumer(jobs)
+		c.Concurrency = 1
+		c.Handler = coalesce(func(_ context.Context, m memsqs.Message) error {
+			runs = append(runs, m.GroupID)
+			if len(runs) == 1 { // An edit during the run needs another run.
+				request("ann")
+				request("ann")
+			}
+			return nil
+		})
+		require.NoError(t, c.Drain(t.Context()))
+		assert.ElementsMatch(t, []string{"ann", "ann", "bob"}, runs)
+	})
+}
+
+func TestRowsAreInsertedInBatches(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		events := memsqstest.NewQueue(t, memsqs.Config{})
+		events.Put(slices.Repeat([]string{"click"}, 250)...)
+		var mu sync.Mutex
+		var sizes []int
+		c := newBatchConsumer(events, func(_ context.Context, rows []string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			sizes = append(sizes, len(rows))
+			return nil
+		})
+		require.NoError(t, c.Drain(t.Context()))
+		assert.ElementsMatch(t, []int{100, 100, 50}, sizes)
+	})
+}
+
+func TestHistoryHasALineForEachFinishedJob(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, _ := inMemory(t)
+		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "ann@example.com"}))
+		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "nobody"}))
+		var history strings.Builder
+		c := newConsumer(jobs)
+		keepHistory(c, slog.New(slog.NewTextHandler(&history, nil)))
+		require.NoError(t, c.Drain(t.Context()))
+		assert.Equal(t, 2, strings.Count(history.String(), "\n"))
+		assert.Regexp(t, `msg=done .* kind=mail attempts=1`, history.String())
+		assert.Regexp(t, `msg="given up" .* is not an address`, history.String())
+	})
+}
+
+func TestTopicFiltersByKind(t *testing.T) {
+	archive := newQueue(t)
+	mailer := newQueue(t)
+	topic := newTopic(archive, mailer)
+	require.NoError(t, publishMail(t.Context(), topic, Mail{}))
+	require.NoError(t, topic.Publish(t.Context(), memsqs.SendInput{Body: "no mail"}))
+	assert.Equal(t, 2, archive.Stats().Messages)
+	assert.Equal(t, 1, mailer.Stats().Messages)
+}
+
+func TestHeaderBecomesTheGroup(t *testing.T) {
+	fifo := newFIFOQueue(t)
+	require.NoError(t, forward(t.Context(), fifo, "paid", map[string]string{"customer": "ann"}))
+	require.NoError(t, forward(t.Context(), fifo, "paid", nil))
+	msgs := fifo.Peek(2)
+	require.Len(t, msgs, 2)
+	assert.Equal(t, "ann", msgs[0].GroupID)
+	assert.Equal(t, "default", msgs[1].GroupID)
+}
+
+func TestSendToAFullQueueWaitsForAHandler(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, err := newBoundedQueue()
+		require.NoError(t, err)
+		mail := Mail{To: "ann@example.com"}
+		for range 10_000 {
+			require.NoError(t, mailJob.Send(t.Context(), jobs, mail))
+		}
+		start := time.Now()
+		time.AfterFunc(time.Hour, func() { newConsumer(jobs).Run(t.Context()) })
+		require.NoError(t, mailJob.Send(t.Context(), jobs, mail))
+		assert.Equal(t, time.Hour, time.Since(start))
+	})
 }
 
 func TestPauseSavesAllJobsOfALongOutage(t *testing.T) {
@@ -121,58 +261,6 @@ func TestPauseSavesAllJobsOfALongOutage(t *testing.T) {
 		}
 		return err
 	}))
-}
-
-func TestProbeIsReadyWhileTheQueueAnswers(t *testing.T) {
-	memsqstest.Test(t, func(t *testing.T) {
-		jobs := memsqstest.NewQueue(t, memsqs.Config{})
-		c := newConsumer(jobs)
-		statusLater := func() int {
-			time.Sleep(2 * time.Minute)
-			w := httptest.NewRecorder()
-			ready(c)(w, httptest.NewRequest("GET", "/ready", nil))
-			return w.Code
-		}
-		assert.Equal(t, http.StatusServiceUnavailable, statusLater())
-		go c.Run(t.Context())
-		assert.Equal(t, http.StatusOK, statusLater())
-		repair := jobs.Fail(-1, "ReceiveMessage", memsqstest.Code("InternalError"))
-		assert.Equal(t, http.StatusServiceUnavailable, statusLater())
-		repair()
-		assert.Equal(t, http.StatusOK, statusLater())
-	})
-}
-
-func TestDeployOfANewKind(t *testing.T) {
-	type MailV2 struct{ To []string }
-	const mailJobV2 pubsub.Kind[MailV2] = "mail.v2"
-	memsqstest.Test(t, func(t *testing.T) {
-		ctx := t.Context()
-		jobs, dead := inMemory(t)
-		var handled atomic.Int32
-		oldWorker := newConsumer(jobs)
-		newWorker := newConsumer(jobs)
-		newWorker.Handler = pubsub.ByKind(mailJob.Route(sendMail), mailJobV2.Route(func(context.Context, memsqs.Message, MailV2) error {
-			handled.Add(1)
-			return nil
-		}))
-
-		// An old worker ignores a new field. A new kind, or another type of a field, makes a dead letter.
-		require.NoError(t, pubsub.Kind[struct{ To, Language string }]("mail").Send(ctx, jobs, struct{ To, Language string }{"a@example.com", "de"}))
-		require.NoError(t, mailJobV2.Send(ctx, jobs, MailV2{}))
-		require.NoError(t, pubsub.Kind[MailV2]("mail").Send(ctx, jobs, MailV2{To: []string{"a@example.com"}}))
-		require.NoError(t, oldWorker.Drain(ctx))
-		require.Equal(t, 2, dead.Stats().Messages)
-
-		// A new worker handles both kinds, and the redriven job of the new kind.
-		_, err := dead.Redrive(ctx, jobs, 0)
-		require.NoError(t, err)
-		require.NoError(t, mailJob.Send(ctx, jobs, Mail{To: "a@example.com"}))
-		require.NoError(t, mailJobV2.Send(ctx, jobs, MailV2{}))
-		require.NoError(t, newWorker.Drain(ctx))
-		assert.EqualValues(t, 2, handled.Load())
-		assert.Equal(t, 1, dead.Stats().Messages)
-	})
 }
 
 func TestEventOfEventBridgeReachesItsHandler(t *testing.T) {

@@ -4,6 +4,7 @@ package suites_test
 
 import (
 	"context"
+	"crypto/rand"
 	"flag"
 	"log"
 	"testing"
@@ -49,9 +50,10 @@ func TestMain(m *testing.M) {
 }
 
 func TestOrder(t *testing.T) {
-	endpoint.Reset(t)
-	q := endpoint.NewQueue(memsqs.Config{Name: "orders"})
-	go runProgram(t.Context(), endpoint.QueueURL("orders"), ship)
+	t.Parallel()
+	name := "orders-" + rand.Text() // crypto/rand
+	q := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: name}))
+	go runProgram(t.Context(), endpoint.QueueURL(name), ship)
 	q.Put("order 1")
 	q.WaitEmpty(time.Minute)
 }
@@ -63,7 +65,7 @@ type OrderSuite struct {
 
 func (s *OrderSuite) SetupTest() {
 	endpoint.Reset(s.T())
-	s.queue = endpoint.NewQueue(memsqs.Config{Name: "orders"})
+	s.queue = memsqstest.Watch(s.T(), endpoint.NewQueue(memsqs.Config{Name: "orders"}))
 }
 
 func (s *OrderSuite) TestShipped() {
@@ -91,7 +93,7 @@ var _ = ginkgo.Describe("the endpoint", func() {
 	ginkgo.BeforeEach(func() { endpoint.Reset(ginkgo.GinkgoTB()) })
 	for _, name := range []string{"serves one spec", "serves another with the same queue name"} {
 		ginkgo.It(name, func(ctx context.Context) {
-			q := endpoint.NewQueue(memsqs.Config{Name: "orders"})
+			q := memsqstest.Watch(ginkgo.GinkgoTB(), endpoint.NewQueue(memsqs.Config{Name: "orders"}))
 			go runProgram(ctx, endpoint.QueueURL("orders"), ship)
 			q.Put("order 1")
 			q.WaitEmpty(time.Minute)

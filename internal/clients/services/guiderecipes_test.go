@@ -1,0 +1,226 @@
+// This file has the code of docs/recipes.md.
+
+package services_test
+
+import (
+	"context"
+	"crypto/cipher"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func newBestEffortConsumer(jobs pubsub.Receiver) *pubsub.Consumer {
+	c := newConsumer(jobs)
+	c.DeadLetterQueue = pubsub.Discard
+	c.MaxReceiveCount = 3
+	return c
+}
+
+func withLimits(route pubsub.Route, attempts int, timeout time.Duration) pubsub.Route {
+	handle := route.Handler
+	route.Handler = func(ctx context.Context, m memsqs.Message) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		err := handle(ctx, m)
+		if err != nil && m.ReceiveCount >= attempts {
+			return pubsub.Permanent(err)
+		}
+		return err
+	}
+	return route
+}
+
+func retryFor(period time.Duration, handle func(context.Context, memsqs.Message) error) func(context.Context, memsqs.Message) error {
+	return func(ctx context.Context, m memsqs.Message) error {
+		if time.Since(m.SentAt) > period {
+			return pubsub.Permanent(fmt.Errorf("not delivered within %v", period))
+		}
+		return handle(ctx, m)
+	}
+}
+
+func newWebhookConsumer(store *durable.Store, routes ...pubsub.Route) (c *pubsub.Consumer, jobs, dead *memsqs.FIFOQueue, err error) {
+	dead, err = store.FIFOQueue(memsqs.Config{Name: "hooks-dead.fifo", Retention: memsqs.Forever})
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	// MaxReceiveCount has its highest value, so that the three days end before the attempts do.
+	jobs, err = store.FIFOQueue(memsqs.Config{Name: "hooks.fifo", Retention: memsqs.Forever, DeadLetterQueue: dead, MaxReceiveCount: 1000})
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	c = &pubsub.Consumer{
+		Queue:          jobs,
+		Handler:        retryFor(72*time.Hour, pubsub.ByKind(routes...)),
+		Backoff:        pubsub.Exponential(time.Minute, time.Hour),
+		HandlerTimeout: 30 * time.Second,
+		Concurrency:    200,
+	}
+	return c, jobs, dead, nil
+}
+
+func pauseWhileDown(ctx context.Context, c *pubsub.Consumer, ping func(context.Context) error) {
+	for ctx.Err() == nil {
+		round, cancel := context.WithTimeout(ctx, 10*time.Second)
+		if err := ping(round); err != nil {
+			c.Pause(time.Minute)
+		} else {
+			c.Resume()
+		}
+		<-round.Done()
+		cancel()
+	}
+}
+
+func runWithPriority(ctx context.Context, urgent, other pubsub.Receiver) error {
+	group, ctx := errgroup.WithContext(ctx) // golang.org/x/sync/errgroup
+	start := func(jobs pubsub.Receiver, handlers int) {
+		c := newConsumer(jobs)
+		c.Concurrency = handlers
+		group.Go(func() error { return c.Run(ctx) })
+	}
+	start(urgent, 8)
+	start(other, 2)
+	return group.Wait()
+}
+
+func coalesce(handle func(context.Context, memsqs.Message) error) func(context.Context, memsqs.Message) error {
+	var mu sync.Mutex
+	lastRun := make(map[string]time.Time) // When the last successful job of each group was received.
+	return func(ctx context.Context, m memsqs.Message) error {
+		mu.Lock()
+		covered := m.SentAt.Before(lastRun[m.GroupID])
+		mu.Unlock()
+		if covered {
+			return nil // A later run has already covered this request.
+		}
+		if err := handle(ctx, m); err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		lastRun[m.GroupID] = m.FirstReceivedAt
+		return nil
+	}
+}
+
+func newBatchConsumer(events pubsub.Receiver, insert func(ctx context.Context, rows []string) error) *pubsub.Consumer {
+	return &pubsub.Consumer{
+		Queue:       events,
+		Concurrency: 200,
+		Handler: pubsub.Batch(100, time.Second, func(ctx context.Context, msgs []memsqs.Message) error {
+			var rows []string
+			for _, m := range msgs {
+				rows = append(rows, m.Body)
+			}
+			return insert(ctx, rows)
+		}),
+	}
+}
+
+func keepHistory(c *pubsub.Consumer, history *slog.Logger) {
+	c.Hooks.Handled = func(m memsqs.Message, err error, took time.Duration) {
+		if err == nil {
+			kind := m.Attributes[pubsub.KindAttribute].StringValue
+			history.Info("done", "id", m.ID, "kind", kind, "attempts", m.ReceiveCount, "took", took)
+		}
+	}
+	c.Hooks.DeadLettered = func(m memsqs.Message, err error) {
+		history.Info("given up", "id", m.ID, "error", err)
+	}
+}
+
+type Event struct {
+	Type   string          `json:"detail-type"`
+	Detail json.RawMessage `json:"detail"`
+}
+
+func eventRoute(ship func(ctx context.Context, order int) error) pubsub.Route {
+	return pubsub.Kind[Event]("").Route(func(ctx context.Context, m memsqs.Message, e Event) error {
+		if e.Type != "Order Paid" {
+			return fmt.Errorf("unknown event %q", e.Type)
+		}
+		var detail struct{ Order int }
+		if err := json.Unmarshal(e.Detail, &detail); err != nil {
+			return pubsub.Permanent(err)
+		}
+		return ship(ctx, detail.Order)
+	})
+}
+
+func newTopic(archive, mailer pubsub.Sender) *pubsub.Topic {
+	onlyMail := pubsub.Filter{pubsub.KindAttribute: {pubsub.Equal("mail")}}
+	return &pubsub.Topic{Subscriptions: []pubsub.Subscription{
+		{Name: "archive", Queue: archive},
+		{Name: "mailer", Queue: mailer, Filter: onlyMail.Selects},
+	}}
+}
+
+func publishMail(ctx context.Context, topic *pubsub.Topic, mail Mail) error {
+	in, err := mailJob.Message(mail)
+	if err != nil {
+		return err
+	}
+	return topic.Publish(ctx, in)
+}
+
+func forward(ctx context.Context, fifo pubsub.Sender, body string, headers map[string]string) error {
+	attributes := make(map[string]memsqs.Attribute)
+	if customer := headers["customer"]; customer != "" {
+		attributes["customer"] = memsqs.Attribute{DataType: "String", StringValue: pubsub.GroupID(customer)}
+	}
+	publisher := pubsub.Publisher{Queue: fifo, PartitionKeyHeader: "customer"}
+	_, err := publisher.Publish(ctx, memsqs.SendInput{Body: body, Attributes: attributes})
+	return err
+}
+
+func newBoundedQueue() (*memsqs.Queue, error) {
+	limit := &memsqs.Limit{MaxMessages: 10_000, MaxBytes: 64 << 20, Wait: true}
+	return memsqs.NewQueue(memsqs.Config{Name: "jobs", Retention: memsqs.Forever, Limit: limit})
+}
+
+type encrypted struct {
+	pubsub.Queue
+	aead cipher.AEAD // from cipher.NewGCMWithRandomNonce
+}
+
+func (q encrypted) Unwrap() pubsub.Queue { return q.Queue }
+
+func (q encrypted) seal(in memsqs.SendInput) memsqs.SendInput {
+	in.Body = base64.StdEncoding.EncodeToString(q.aead.Seal(nil, nil, []byte(in.Body), nil))
+	return in
+}
+
+func (q encrypted) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	return q.Queue.Send(ctx, q.seal(in))
+}
+
+func (q encrypted) SendBatch(ctx context.Context, in []memsqs.SendInput) ([]memsqs.SendResult, error) {
+	sealed := make([]memsqs.SendInput, len(in))
+	for i := range in {
+		sealed[i] = q.seal(in[i])
+	}
+	return q.Queue.SendBatch(ctx, sealed)
+}
+
+func (q encrypted) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	msgs, err := q.Queue.Receive(ctx, in)
+	for i, m := range msgs {
+		// A body that cannot be decrypted reaches its route as it is.
+		sealed, _ := base64.StdEncoding.DecodeString(m.Body)
+		if body, err := q.aead.Open(nil, nil, sealed, nil); err == nil {
+			msgs[i].Body = string(body)
+		}
+	}
+	return msgs, err
+}

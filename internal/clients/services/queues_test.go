@@ -1,0 +1,129 @@
+package services_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+func TestReceiveLoopRetriesAFailedMessage(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Put("order 17")
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		start := time.Now()
+		err := receiveLoop(ctx, q, func(_ context.Context, m memsqs.Message) error {
+			if m.ReceiveCount == 1 {
+				return errors.New("down")
+			}
+			stop()
+			return nil
+		})
+		require.ErrorIs(t, err, context.Canceled)
+		assert.Equal(t, 30*time.Second, time.Since(start))
+		assert.Zero(t, q.Stats().Messages)
+	})
+}
+
+// receiveOne returns a queue and its only message, which is in flight.
+func receiveOne(t *testing.T) (*memsqstest.Queue, memsqs.Message) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	q.Put("order 17")
+	msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
+	require.NoError(t, err)
+	return q, msgs[0]
+}
+
+func TestHeartbeatKeepsASlowMessageHidden(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q, m := receiveOne(t)
+		require.NoError(t, withHeartbeat(t.Context(), q, m, func(ctx context.Context) error {
+			time.Sleep(time.Hour)
+			return ctx.Err()
+		}))
+		assert.Zero(t, q.Stats().Returned)
+	})
+}
+
+func TestHeartbeatOutlastsAFailureAndAShutdown(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q, m := receiveOne(t)
+		q.Fail(1, "ChangeMessageVisibility", memsqstest.Code("InternalError"))
+		ctx, stop := context.WithCancel(t.Context())
+		stop()
+		require.NoError(t, withHeartbeat(ctx, q, m, func(context.Context) error {
+			time.Sleep(time.Minute)
+			return nil
+		}))
+		assert.Zero(t, q.Stats().Returned)
+	})
+}
+
+func TestRetryLaterHidesTheMessageWithItsError(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q, m := receiveOne(t)
+		require.NoError(t, retryLater(t.Context(), q, m, errors.New("down")))
+		state := q.Peek(1)[0]
+		assert.Equal(t, time.Minute, time.Until(state.InvisibleUntil))
+		assert.Equal(t, "down", state.Failure.Error)
+	})
+}
+
+// loseFirstAnswer is a queue whose first receive takes effect, but returns an error.
+type loseFirstAnswer struct {
+	*memsqs.FIFOQueue
+	lost bool
+}
+
+func (q *loseFirstAnswer) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	msgs, err := q.FIFOQueue.Receive(ctx, in)
+	if !q.lost {
+		q.lost = true
+		return nil, io.ErrUnexpectedEOF
+	}
+	return msgs, err
+}
+
+func TestRepeatedReceiveReturnsTheLostMessage(t *testing.T) {
+	fifo := newFIFOQueue(t)
+	require.NoError(t, mailJob.Send(t.Context(), fifo, Mail{}, pubsub.WithGroup("ann")))
+	msgs, err := receiveWithRetry(t.Context(), &loseFirstAnswer{FIFOQueue: fifo})
+	require.NoError(t, err)
+	require.Len(t, msgs, 1)
+	assert.Equal(t, 1, msgs[0].ReceiveCount)
+}
+
+func Example_blockedGroup() {
+	fifo, err := memsqs.NewFIFOQueue(memsqs.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(showBlockedGroup(context.Background(), fifo))
+	// Output:
+	// ann pays
+	// bob pays
+	// <nil>
+}
+
+func Example_deduplication() {
+	fifo, err := memsqs.NewFIFOQueue(memsqs.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(sendTwice(context.Background(), fifo))
+	// Output:
+	// 1
+	// <nil>
+}
