@@ -241,3 +241,29 @@ func TestDrainKeepsAskingAWrapperThatCountsInItsOwnWay(t *testing.T) {
 		require.Equal(t, time.Minute, time.Since(j.start))
 	})
 }
+
+// A rebuilding wrapper counts its receives, and drops their EndWait.
+type rebuilding struct {
+	unwrapper
+	receives atomic.Int64
+}
+
+func (q *rebuilding) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	q.receives.Add(1)
+	in.EndWait = nil
+	return q.Queue.Receive(ctx, in)
+}
+
+func TestLongDrainOfAWrapperMakesFewReceives(t *testing.T) {
+	for _, backoff := range []time.Duration{5 * time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			q := &rebuilding{unwrapper: unwrapper{newQueue(t, memsqs.Config{})}}
+			send(t, q, "a")
+			j := newJournal()
+			c := &pubsub.Consumer{Queue: q, Handler: j.failing(1, errors.New("no")), Backoff: pubsub.Constant(backoff)}
+			require.NoError(t, c.Drain(t.Context()))
+			require.LessOrEqual(t, time.Since(j.start), backoff+max(100*time.Millisecond, backoff/100))
+			require.Less(t, q.receives.Load(), int64(1000))
+		})
+	}
+}

@@ -28,11 +28,15 @@ type localPoller struct {
 
 	waits context.Context // of the receives since the last call of endWaits; nil if there is none
 	end   context.CancelFunc
+
+	waited time.Duration // by all receives together
 }
 
 func (p *localPoller) waitTime(longest time.Duration, draining bool) time.Duration {
 	if draining && !p.endsSurely {
-		return min(longest, drainPoll)
+		// A wrapper that drops EndWait makes Drain wait for its last receive. Longer receives cost
+		// such a Drain at most 1% of its time, and keep a long Drain cheap with every wrapper.
+		return min(longest, max(drainPoll, p.waited/100))
 	}
 	return longest
 }
@@ -57,7 +61,7 @@ func (p *localPoller) endWaits() {
 	}
 }
 
-func (*localPoller) learn(pollResult) {}
+func (p *localPoller) learn(result pollResult) { p.waited += result.ended.sub(result.began) }
 
 // A networkPoller polls a queue that goes on with a poll after its client has left, as SQS does.
 // Such an abandoned poll can take messages, which then use up a receive without a handler.
