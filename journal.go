@@ -132,6 +132,22 @@ func (q *core) reportMove(m *message, t transfer, to *core) {
 	}
 }
 
+// A duplicateJournal is the log of package memsqstest. A dropped duplicate changes no message, so
+// other journals do not hear of it.
+type duplicateJournal interface {
+	DroppedDuplicate(m Message, firstID string)
+}
+
+// reportDuplicate tells the logs of tests that m is dropped as a duplicate. q.mu must be held.
+func (q *core) reportDuplicate(m *message, groupID, firstID string) {
+	for _, j := range q.config().Journals {
+		if log, ok := j.(duplicateJournal); ok {
+			dropped := Message{Body: m.body, GroupID: groupID, DeduplicationID: m.dedupID(), SentAt: q.showTime(m.sentAt)}
+			log.DroppedDuplicate(dropped, firstID)
+		}
+	}
+}
+
 // record returns the record of m, which can be nil. q.mu must be held.
 func (q *core) record(m *message) Record {
 	if m == nil {

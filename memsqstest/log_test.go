@@ -113,6 +113,42 @@ func TestEndpointWithoutQueuesShowsUnknownURL(t *testing.T) {
 	require.Contains(t, output, `a request found no queue for "made-up", because the endpoint had no queues`)
 }
 
+func TestLogShowsDroppedDuplicates(t *testing.T) {
+	want := `sent +\w{8} "first" of group g\n`
+	for _, body := range []string{"method", "batch", "request", "entry", "topic"} {
+		want += `.*dropped +"` + body + `" of group g  duplicate of \w{8}, with the deduplication id "same"\n`
+	}
+	onEachWay(t, want, func(t *testing.T, q *memsqstest.Queue, call request) {
+		subscribe(t, call)
+		q.PutMessage(memsqs.Message{Body: "first", GroupID: "g", DeduplicationID: "same"})
+		q.Send(t.Context(), memsqs.SendInput{Body: "method", GroupID: "g", DeduplicationID: "same"})
+		q.SendBatch(t.Context(), []memsqs.SendInput{{Body: "batch", GroupID: "g", DeduplicationID: "same"}})
+		const ids = "&MessageGroupId=g&MessageDeduplicationId=same"
+		call("SendMessage&QueueUrl=queue.fifo&MessageBody=request" + ids)
+		call("SendMessageBatch&QueueUrl=queue.fifo" + strings.ReplaceAll("&Id=1&MessageBody=entry"+ids, "&", "&SendMessageBatchRequestEntry.1."))
+		publish(call, "topic", "same")
+		require.Equal(t, 1, q.Stats().Messages)
+		require.Zero(t, q.Count("method", memsqs.EventSent))
+	})
+}
+
+func TestLogShowsADuplicateThatBypassesWatch(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		inner, err := memsqs.NewFIFOQueue(memsqs.Config{ContentBasedDeduplication: true})
+		require.NoError(t, err)
+		in := memsqs.SendInput{Body: "a", GroupID: "g"}
+		first, err := inner.Send(t.Context(), in)
+		require.NoError(t, err)
+		output := failure(t, func(t testing.TB) {
+			memsqstest.Watch(t, inner)
+			time.Sleep(time.Minute)
+			inner.SendBatch(t.Context(), []memsqs.SendInput{in, in})
+			t.Error("wrong")
+		})
+		require.Regexp(t, `1m  dropped      "a" of group g  duplicate of `+first.MessageID[:8]+`, .* \(2 times\)`, output)
+	})
+}
+
 func TestLogShowsDuplicateOfTopic(t *testing.T) {
 	const want = `topic news.fifo drops "second" as a duplicate: it has had the deduplication id "a"\n` +
 		`.*topic news.fifo drops "entry2" as a duplicate: it has had the deduplication id "b"`
