@@ -116,7 +116,6 @@ func (s *Server) register(q *queue) {
 	if s.opts.OnAdd != nil {
 		s.opts.OnAdd(q.AnyQueue)
 	}
-	s.observed = s.observed || fault.Observers(q) != nil
 	s.queues[q.name] = q
 	q.withFaults = fault.NewQueue(q.AnyQueue, &s.plan, nil)
 	s.connect(q)

@@ -94,7 +94,6 @@ type Server struct {
 	queues           map[string]*queue
 	deleted          map[string]time.Time // names that cannot be used again yet
 	deadLetterQueues map[string]bool      // names that a RedrivePolicy has had
-	observed         bool                 // a queue had an observer when it was added
 }
 
 // A queue is a queue with the things that only SQS knows about it.
