@@ -55,6 +55,7 @@
 //
 //   - operation names the operation that fails. Without it, all operations fail.
 //   - count is the number of calls that fail. Without it, calls fail until the next reset.
+//   - pass is the number of calls that succeed before the failures start.
 //   - share and seed make random calls fail. With share=0.1&seed=7, a tenth of the calls fail, and
 //     the same seed picks the same calls if they arrive in the same order.
 //   - error is an SQS error code, or one of the failures of package memsqstest, such as LostAnswer,

@@ -67,7 +67,7 @@ func TestProgram(t *testing.T) {
 	q := memsqstest.Watch(t, endpoint.NewQueue(memsqs.Config{Name: "orders", DeadLetterQueue: dead, MaxReceiveCount: 3}))
 	go runProgram(t.Context(), endpoint.QueueURL("orders"), ship)
 	q.Put("poison")
-	q.Wait(time.Hour, "poison", memsqs.EventMoved)
+	q.Wait(time.Minute, "poison", memsqs.EventMoved)
 }
 
 func TestLambda(t *testing.T) {
