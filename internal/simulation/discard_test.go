@@ -44,8 +44,8 @@ func (m *message) discardedBy(t time.Duration) bool {
 	})
 }
 
-// checkDiscard checks the cause of a discard, and what the log and the hook say. checkDelete checks
-// that no message is dropped without them.
+// checkDiscard checks the cause of a discard, and its reason in the log and the hook. checkDelete
+// checks that no message is dropped without them.
 func (w *world) checkDiscard(d *delivery) {
 	if w.discards && d.deadLettered != 0 && d.discards == nil {
 		w.meet("Discard: the queue's dead-letter queue comes first")
@@ -62,7 +62,7 @@ func (w *world) checkDiscard(d *delivery) {
 		return
 	}
 
-	// The Consumer can give up on a handler before it returns.
+	// The Consumer can give up on a handler before it returns, and then has a reason of its own.
 	stalled := d.try == nil || !d.try.obeys || d.try.cause != nil
 	own := d.err != nil && !stalled
 	if line.reason != d.hookErr.Error() || own && !strings.Contains(line.reason, d.err.Error()) {

@@ -5,8 +5,8 @@
 // a dead-letter queue, or pubsub.Discard. A queue that is not behind the SDK can have the retention
 // memsqs.Forever, and the process can then be down for up to ten years.
 //
-// Through the SDK, a seed also draws the SDK's own retries, a timeout that cuts long polls,
-// permissions that are missing for a while, and replies that are empty, partial or in plain text.
+// Through the SDK, a seed also draws permissions that are missing for a while, and replies that are
+// empty, partial or in plain text. The SDK can retry by itself, and a timeout can cut long polls.
 // Steady traffic can meet that timeout, or a single failed receive; see polls_test.go.
 //
 // Each life draws the settings of a Consumer, what its handlers do, pauses, changes of the redrive

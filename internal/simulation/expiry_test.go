@@ -34,6 +34,9 @@ func (l *life) noteExpiry(m *message, queue string) {
 		latest = m.lastDead + w.deadRetention
 	}
 	due := min(w.now(), max(l.began, latest+w.clockSteps()))
+	if w.behind {
+		due = w.now()
+	}
 	w.expiries = append(w.expiries, expiry{l, queue, due})
 }
 
@@ -109,20 +112,29 @@ func (l *life) checkExpiriesCounted(queue string) {
 	}
 }
 
-// checkReportRate checks that lines are a minute apart, except those at the end of a run or a file.
+// checkReportRate checks that lines are a minute apart, except a last one of each run and of a file.
 func (l *life) checkReportRate(queue string) {
 	w := l.w
+	var ends []time.Duration
+	for _, run := range l.returns {
+		ends = append(ends, run.at)
+	}
+	if w.kind == file {
+		ends = append(ends, l.closed)
+	}
 	previous := -time.Minute
 	for _, r := range w.reports {
 		if r.life != l || r.queue != queue {
 			continue
 		}
-		last := r.at == l.closed || slices.ContainsFunc(l.returns, func(run runResult) bool { return run.at == r.at })
+		// After its last line, a run can wait a second for a call that hangs.
+		end := slices.IndexFunc(ends, func(t time.Duration) bool { return r.at <= t && t <= r.at+time.Second })
 		switch gap := r.at - previous; {
 		case gap == time.Minute:
 			w.meet("expiry: a line has waited for its minute")
-		case gap < time.Minute && last:
+		case gap < time.Minute && end >= 0:
 			w.meet("expiry: a last line comes early")
+			ends = slices.Delete(ends, end, end+1)
 		case gap < time.Minute:
 			w.broken(3, "the log counts the expired messages of %s at %v and at %v", queue, previous, r.at)
 		}

@@ -55,6 +55,7 @@ type world struct {
 	store       *durable.Store
 	path        string
 	ahead       time.Duration // the latest start with a clock far ahead, which can end backoffs
+	behind      bool          // a start has had a clock far behind, so messages can outlive their retention
 	clock       shiftedClock
 
 	mu       sync.Mutex // guards the record: the fields below, and all that they point to
@@ -224,6 +225,7 @@ func (w *world) meddle(s settings) {
 		cfg.Clock, w.ahead = w.clock+shiftedClock(year), w.now()
 	case 2:
 		cfg.Clock = w.clock - shiftedClock(year)
+		w.behind = true
 	case 3:
 		step := pick[time.Duration](w.dice, -1, 1) * w.dice.upTo(s.length)
 		w.clock += shiftedClock(step)
