@@ -63,7 +63,8 @@ func (w *world) checkDiscard(d *delivery) {
 	}
 
 	// The Consumer can give up on a handler before it returns, and then has a reason of its own.
-	stalled := d.try == nil || !d.try.obeys || d.try.cause != nil
+	returned := d.exited != 0 && d.exited <= line.at
+	stalled := !returned || d.try == nil || !d.try.obeys || d.try.cause != nil
 	own := d.err != nil && !stalled
 	if line.reason != d.hookErr.Error() || own && !strings.Contains(line.reason, d.err.Error()) {
 		w.broken(3, "%v has failed with %v, but the log says %q and the hook %q", d, d.err, line.reason, d.hookErr)

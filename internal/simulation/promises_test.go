@@ -528,7 +528,8 @@ func (l *life) checkDrain(r runResult, own []*delivery) {
 	}
 	work := slices.Clone(queued)
 	for _, d := range own {
-		work = append(work, span{d.entered, max(cmp.Or(d.exited, never), d.ended)})
+		// Promise 2 holds even for a message that expires while it waits for its handler.
+		work = append(work, span{d.arrived, max(cmp.Or(d.exited, never), d.ended)})
 		if w.kind == sdk && !d.is("deleted") && (l.runs > 1 || d.is("lost") || d.message.leftBy != memsqs.EventDeleted) {
 			work = append(work, span{d.ended, min(d.hiddenUntil+w.slack(), d.message.left+time.Minute)}) // counts can lag
 		}
