@@ -138,6 +138,7 @@ func (c *ManualClock) AfterFunc(d time.Duration, f func()) Timer {
 
 // Advance moves the clock forward by d. It returns once everything due has happened, including
 // delivery to waiting receives and the end of their wait times. A negative d counts as zero.
+// If messages expire, Advance also calls the Logger of their Consumer or store.
 //
 // If you start a receive in another goroutine, first make sure that it waits: call [Queue.Stats]
 // until Waiting is 1.

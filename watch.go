@@ -135,7 +135,8 @@ func (q *core) reportToStore() {
 	}
 }
 
-// endReportsAndUnlock gives r its last report, after any that is under way. q.mu must be held.
+// endReportsAndUnlock gives r its last report, after any that is under way. It removes r
+// before it unlocks the queue, so no further report can start. q.mu must be held.
 func (q *core) endReportsAndUnlock(r *expiryReporter) {
 	q.watch.reporters = slices.DeleteFunc(q.watch.reporters, func(other *expiryReporter) bool { return other == r })
 	rest := q.takeUnreported()

@@ -15,7 +15,7 @@ const (
 )
 
 // A drainer stops a run when nothing is left. It counts the queue's messages while the run is idle:
-// it has neither messages nor handlers. It counts a queue in process again only when a message has
+// it has neither messages nor handlers. It counts a queue in process again when a message has
 // left it.
 //
 // An approximate count of zero is not enough. A receive must also come back empty, at a time when
@@ -28,6 +28,7 @@ type drainer struct {
 	period    int  // changes with each message, so that answers to earlier calls can be ignored
 	counting  bool // ask is under way
 	retry     retry
+	waited    time.Duration      // the total time of awaitRemoval
 	zeroSince instant            // since when all counts of this period are zero; zero if not
 	empty     bool               // a receive of this period has found nothing
 	returning map[string]instant // when messages that were given back become visible, by id
@@ -72,11 +73,26 @@ func (d *drainer) ask(period int, began instant) {
 	d.counted(n, err, period, began, now)
 	watcher := engine.WatcherOf(q.Local)
 	if watcher != nil && err == nil && n > 0 {
-		q.loop.unlock()
-		watcher.AwaitRemoval(q.stop.calls, n) // does not wait if a wrapper counts in its own way
-		q.loop.lock()
+		d.awaitRemoval(watcher, n, now)
 	}
 	d.counting = false
+}
+
+// awaitRemoval waits until one of the queue's n messages leaves it. It unlocks the state meanwhile.
+//
+// A wrapper can count in its own way, so its count can drop although no message leaves. The wait
+// for a wrapped queue therefore has a limit, which makes such a Drain at most 1% longer.
+func (d *drainer) awaitRemoval(watcher engine.Watcher, n int, now instant) {
+	q := d.queue
+	ctx := q.stop.calls
+	if !q.direct {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, max(drainPoll, d.waited/100))
+		defer cancel()
+	}
+	q.loop.unlock()
+	watcher.AwaitRemoval(ctx, n)
+	d.waited += q.loop.lock().sub(now)
 }
 
 // counted notes the result of a count that began in the given period.

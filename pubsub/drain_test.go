@@ -135,7 +135,7 @@ func (q *tallied) Stats() memsqs.Stats {
 	return q.AnyQueue.Stats()
 }
 
-func TestDrainDoesNotCountDuringABackoff(t *testing.T) {
+func TestDrainCountsRarelyDuringABackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &tallied{AnyQueue: newQueue(t, memsqs.Config{})}
 		send(t, q, "a")
@@ -143,7 +143,7 @@ func TestDrainDoesNotCountDuringABackoff(t *testing.T) {
 		c := &pubsub.Consumer{Queue: q, Handler: j.failing(1, errors.New("no")), Backoff: pubsub.Constant(time.Hour)}
 		require.NoError(t, c.Drain(t.Context()))
 		require.Equal(t, time.Hour, time.Since(j.start))
-		require.Less(t, q.counts.Load(), int64(10))
+		require.Less(t, q.counts.Load(), int64(1000), "ten counts a second would be 36,000")
 	})
 }
 
@@ -239,6 +239,30 @@ func TestDrainKeepsAskingAWrapperThatCountsInItsOwnWay(t *testing.T) {
 		c := &pubsub.Consumer{Queue: q, Handler: j.sleeper(0)}
 		require.NoError(t, c.Drain(t.Context()))
 		require.Equal(t, time.Minute, time.Since(j.start))
+	})
+}
+
+// A dueOnly queue does not count the messages that wait for a retry.
+type dueOnly struct{ *memsqs.Queue }
+
+func (q dueOnly) Stats() memsqs.Stats {
+	s := q.Queue.Stats()
+	s.Messages -= s.Retrying
+	return s
+}
+
+func TestDrainNoticesACountThatDropsWithoutARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := dueOnly{newQueue(t, memsqs.Config{})}
+		send(t, q, "a")
+		j := newJournal()
+		c := &pubsub.Consumer{Queue: q, Handler: func(context.Context, memsqs.Message) error {
+			time.Sleep(time.Second)
+			return pubsub.RetryAfter(time.Hour, nil)
+		}}
+		require.NoError(t, c.Drain(t.Context()))
+		require.LessOrEqual(t, time.Since(j.start), time.Second+100*time.Millisecond)
+		require.Equal(t, 1, q.Queue.Stats().Messages)
 	})
 }
 

@@ -37,10 +37,12 @@ func (l *Link) watcher() Watcher { return l.to }
 // Linked is the interface of the types that embed a Link.
 type Linked interface{ watcher() Watcher }
 
-// WatcherOf returns the Watcher of a queue. It returns nil for a nil interface and for a zero queue.
+// WatcherOf returns the Watcher of a queue. It returns nil for a nil interface, for a zero queue, and
+// for a mock that embeds a nil queue.
 func WatcherOf(q Linked) Watcher {
 	if q == nil {
 		return nil
 	}
+	defer func() { _ = recover() }() // only the call shows that an embedded queue is nil
 	return q.watcher()
 }
