@@ -53,7 +53,7 @@ func (w *world) drawSettings(before *settings) settings {
 		visibility: pick(d, 0, d.between(time.Second, time.Minute), d.between(time.Second, 12*time.Hour)),
 		crashes:    w.kind == file && d.oneIn(2),
 	}
-	steady := w.kind == sdk && (d.oneIn(6) || w.net.cutter.after > 0 && before == nil && !d.oneIn(4))
+	steady := w.kind == sdk && before == nil && (w.net.cutter.after > 0 || d.oneIn(3)) && !d.oneIn(4)
 	if steady { // it takes long polls to meet a timeout
 		s.drain = false
 		s.visibility = pick(d, 0, d.between(30*time.Second, 12*time.Hour))

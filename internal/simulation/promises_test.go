@@ -527,9 +527,14 @@ func (l *life) checkDrain(r runResult, own []*delivery) {
 		}
 	}
 	work := slices.Clone(queued)
+	for _, d := range w.deliveries() {
+		// The Consumer keeps a message for its handler, even if it expires while it waits.
+		if d.life == l && d.arrived != 0 {
+			work = append(work, span{d.arrived, cmp.Or(d.entered, d.ended)})
+		}
+	}
 	for _, d := range own {
-		// Promise 2 holds even for a message that expires while it waits for its handler.
-		work = append(work, span{d.arrived, max(cmp.Or(d.exited, never), d.ended)})
+		work = append(work, span{d.entered, max(cmp.Or(d.exited, never), d.ended)})
 		if w.kind == sdk && !d.is("deleted") && (l.runs > 1 || d.is("lost") || d.message.leftBy != memsqs.EventDeleted) {
 			work = append(work, span{d.ended, min(d.hiddenUntil+w.slack(), d.message.left+time.Minute)}) // counts can lag
 		}
