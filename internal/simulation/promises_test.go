@@ -189,6 +189,13 @@ func (d *delivery) blocked() bool {
 	})
 }
 
+// superfluous reports whether d is a duplicate whose message was deleted while d waited for its
+// turn. checkDelete checks that delete.
+func (d *delivery) superfluous() bool {
+	m := d.message
+	return d.try == nil && d.is("lost") && m.leftBy == memsqs.EventDeleted && m.left <= d.ended
+}
+
 // followsLate reports whether d is a duplicate of a message whose handler began after the Grace.
 // Both share one second.
 func (d *delivery) followsLate(o *delivery) bool {
@@ -289,7 +296,7 @@ func (w *world) checkTried(d *delivery) {
 	coincides := func(d *delivery) bool { return d.entered == end || d.collected(end) } // it began just before
 	counts := w.queuePolicy || w.consumerPolicy && !w.countless
 	switch {
-	case d.unlucky(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
+	case d.unlucky(), d.superfluous(), t != nil && slices.ContainsFunc(d.message.deliveries, d.followsLate):
 	case t == nil && counts && d.ended < min(d.earliestLimit(), d.expires-w.slack())-6*time.Second,
 		t == nil && !d.blocked():
 		w.broken(2, "%v used up a receive without a handler", d)
