@@ -110,7 +110,8 @@
 //     Batch, during a pause, for the Rate, or because of Prefetch. The Consumer never gives a
 //     waiting message back, because that would use up an attempt. At a shutdown, it starts the
 //     handler instead, with one second to run if the Grace is over. So waiting and stopping never
-//     turn an untried message into a dead letter.
+//     turn an untried message into a dead letter. A duplicate delivery may be skipped if its
+//     message has been deleted in the meantime.
 //  3. No message that the Consumer has received leaves silently. When its last attempt fails or is
 //     interrupted, the dead letter gets a reason, and the hook DeadLettered is called. An attempt
 //     also counts as the last one if the message would expire before the next; without a

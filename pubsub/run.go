@@ -19,7 +19,8 @@ import (
 func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, false) }
 
 // Drain handles messages as Run does, and returns nil when the queue is empty: no message is
-// visible, delayed or in flight. If ctx is done first, Drain returns the error of ctx.
+// visible, delayed or in flight. If ctx is done first, Drain returns the error of ctx. A nil result
+// does not mean that every message has succeeded: some may have expired or become dead letters.
 //
 // The queue must have a method Stats, like a [*memsqs.Queue] or an awssqs.Queue. On Amazon SQS, its
 // numbers are approximate and can miss messages of the last minute. So Drain also waits for an
