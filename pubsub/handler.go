@@ -141,7 +141,7 @@ func (h *handlers) handle(a *attempt) {
 		a.Context, a.timeout, release = withTimeout(l.ctx, l.ctx, d)
 		defer release()
 	}
-	err = h.handler(a, relabelRedriven(*l.Message, r.queue))
+	err = h.handler(a, *relabelRedriven(l.Message, &r.queue))
 }
 
 // unwrappable returns err, or the panic of package errors if err has a nil pointer at some depth.

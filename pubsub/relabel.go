@@ -8,12 +8,16 @@ import (
 
 // relabelRedriven returns m as a handler of the queue gets it. A redrive keeps the attributes of a
 // dead letter, so a DeadLetterSource that names the message's own queue describes only its past.
-func relabelRedriven(m memsqs.Message, queue Description) memsqs.Message {
+//
+// It takes pointers because it runs for every message, and the copies showed in BenchmarkJob.
+func relabelRedriven(m *memsqs.Message, queue *Description) *memsqs.Message {
 	source := m.Attributes[DeadLetterSource].StringValue
-	if source != "" && source == queue.Name() {
-		m.Attributes = relabelSource(m.Attributes)
+	if source == "" || source != queue.Name() {
+		return m
 	}
-	return m
+	relabelled := *m
+	relabelled.Attributes = relabelSource(m.Attributes)
+	return &relabelled
 }
 
 // relabelSource returns the attributes with a label on the DataType of their DeadLetterSource. It
