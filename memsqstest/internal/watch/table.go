@@ -30,6 +30,12 @@ func (l *Log) String() string {
 	events := slices.Clone(l.events)
 	l.mu.Unlock()
 
+	// Changes have the queue's reading of the wall clock, which can differ from the log's own by a
+	// millisecond. The events are already in their true order, so do not let the sort undo it.
+	for i := 1; i < len(events); i++ {
+		events[i].at = max(events[i].at, events[i-1].at)
+	}
+
 	// The sort is stable, so a timeout comes before the other events of the same time.
 	events = append(timeouts(events, l.Elapsed()), mergeExtensions(events)...)
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
