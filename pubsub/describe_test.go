@@ -121,3 +121,20 @@ func TestSettingsOfADistantQueueAreRemembered(t *testing.T) {
 		expect(time.Minute, 4, nil)
 	})
 }
+
+// A Consumer accepts any Receiver, so the compiler would not notice if such a struct were no AnyQueue.
+func TestStructWithTwoQueuesIsInProcess(t *testing.T) {
+	type wrapper struct{ memsqs.AnyQueue }
+	type fixture struct{ wrapper }
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 5)
+		send(t, q, "a")
+		both := struct {
+			*memsqs.Queue
+			fixture
+		}{q, fixture{wrapper{dead}}}
+		runFor(t, &pubsub.Consumer{Queue: both, Handler: failWith(pubsub.Permanent(errThrottled))}, time.Hour)
+		require.EqualValues(t, 1, q.Stats().Received)
+		require.Equal(t, "throttled", reason(t, dead))
+	})
+}
