@@ -471,3 +471,155 @@ func TestWarningOfAShortRetentionKnowsForever(t *testing.T) {
 		}
 	}
 }
+
+const (
+	queueMoveLine   = `msg="pubsub: the last attempt has failed, so the queue will make the message a dead letter"`
+	expiresLastLine = `level=ERROR msg="pubsub: the last attempt has failed, and the message will expire before the queue can move it"`
+)
+
+// denying returns a Sender for q that lacks the permission to send.
+func denying(q pubsub.Sender) pubsub.Sender {
+	return &flaky{Sender: q, fault: always(fault{err: verdict{errors.New("access denied"), false}})}
+}
+
+// leavingToQueue holds Consumers that cannot make a dead letter, although they know the redrive policy.
+var leavingToQueue = map[string]func(q, dead *memsqs.Queue) *pubsub.Consumer{
+	"send is denied": func(q, dead *memsqs.Queue) *pubsub.Consumer {
+		return &pubsub.Consumer{Queue: newRedriving(q, denying(dead))}
+	},
+	"wrapper decodes": func(q, dead *memsqs.Queue) *pubsub.Consumer {
+		return &pubsub.Consumer{Queue: decrypting{newRedriving(q, dead)}}
+	},
+	"dead-letter queue is unknown": func(q, _ *memsqs.Queue) *pubsub.Consumer {
+		return &pubsub.Consumer{Queue: newRedriving(q, nil)}
+	},
+}
+
+func TestDeadLetterThatTheQueueMovesIsLoggedOnce(t *testing.T) {
+	for name, newConsumer := range leavingToQueue {
+		for kind, err := range map[string]error{"ordinary": errThrottled, "Permanent": pubsub.Permanent(errThrottled)} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					q, dead := withDeadLetters(t, 3)
+					send(t, q, "A", "B")
+					var logs logbook
+					j := newJournal()
+					c := newConsumer(q, dead)
+					c.Handler = failWith(err)
+					c.Hooks = j.hooks()
+					c.Logger = logs.logger()
+					runFor(t, c, time.Hour)
+
+					require.Len(t, bodies(dead), 2)
+					require.Len(t, logs.with("a dead letter"), 2)
+					for _, m := range dead.Peek(2) {
+						require.Regexp(t, `level=WARN `+queueMoveLine+` error=throttled backoff=\S+ message=`+m.ID+` group="" receives=3`, logs.lines)
+					}
+					require.Empty(t, logs.with("level=ERROR"))
+					require.Empty(t, j.of("deadLettered", "queueError"))
+					require.Len(t, j.of("released"), 6)
+				})
+			})
+		}
+	}
+}
+
+func TestExpiryDuringTheLastBackoffIsAnError(t *testing.T) {
+	for name, newConsumer := range leavingToQueue {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, dead := withDeadLetters(t, 3)
+				require.NoError(t, q.Configure(func(cfg *memsqs.Config) { cfg.Retention = 25 * time.Minute }))
+				send(t, q, "A")
+				id := q.Peek(1)[0].ID
+				var logs logbook
+				c := newConsumer(q, dead)
+				c.Handler = failWith(errThrottled)
+				c.Backoff = pubsub.Constant(10 * time.Minute)
+				c.Logger = logs.logger()
+				runFor(t, c, time.Hour)
+
+				require.Empty(t, bodies(dead))
+				require.Empty(t, logs.with("a dead letter"))
+				lines := logs.with("level=ERROR")
+				require.Len(t, lines, 1)
+				require.Regexp(t, expiresLastLine+` error=.*throttled"? backoff=10m0s expires_in=5m0s cure=.* message=`+id, lines[0])
+			})
+		})
+	}
+}
+
+func TestLogPromisesOnlyMovesThatHappen(t *testing.T) {
+	for name, tt := range map[string]struct {
+		set   func(c *pubsub.Consumer, q, dead *memsqs.Queue)
+		moved bool
+		line  string // the start of the line that promises the move, or empty if there is none
+	}{
+		"Consumer allows more attempts": {func(c *pubsub.Consumer, q, dead *memsqs.Queue) {
+			c.Queue = newRedriving(q, dead)
+			c.DeadLetterQueue = hungSender{}
+			c.MaxReceiveCount = 5
+		}, true, "level=WARN " + queueMoveLine},
+		"Consumer's own send is denied": {func(c *pubsub.Consumer, q, dead *memsqs.Queue) {
+			c.Queue = newRedriving(q, dead)
+			c.DeadLetterQueue = denying(dead)
+			c.MaxReceiveCount = 2
+		}, true, "level=ERROR " + queueMoveLine},
+		"redrive policy is unknown": {func(c *pubsub.Consumer, q, _ *memsqs.Queue) {
+			c.Queue = &secretive{Receiver: q}
+		}, true, ""},
+		"dead-letter queue is closed": {func(c *pubsub.Consumer, q, dead *memsqs.Queue) {
+			c.Queue = q
+			dead.Close()
+		}, false, ""},
+		"remote dead-letter queue is deleted": {func(c *pubsub.Consumer, q, dead *memsqs.Queue) {
+			c.Queue = newRedriving(q, &flaky{Sender: dead})
+			dead.Close()
+		}, false, ""},
+		"last attempt succeeds": {func(c *pubsub.Consumer, q, dead *memsqs.Queue) {
+			c.Queue = newRedriving(q, denying(dead))
+			c.Handler = newJournal().failing(1, errThrottled)
+		}, false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, dead := withDeadLetters(t, 2)
+				send(t, q, "a")
+				var logs logbook
+				c := &pubsub.Consumer{Handler: failWith(errThrottled), Backoff: pubsub.Constant(time.Minute), Logger: logs.logger()}
+				tt.set(c, q, dead)
+				runFor(t, c, 10*time.Minute)
+
+				require.Equal(t, tt.moved, q.Stats().DeadLettered == 1)
+				lines := logs.with("a dead letter")
+				if tt.line == "" {
+					require.Empty(t, lines)
+					return
+				}
+				require.Len(t, lines, 1)
+				require.Contains(t, lines[0], tt.line)
+				require.Empty(t, logs.with("there is no dead letter"))
+			})
+		})
+	}
+}
+
+func TestLastAttemptThatAShutdownInterruptsIsLogged(t *testing.T) {
+	for name, newConsumer := range leavingToQueue {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, dead := withDeadLetters(t, 2)
+				send(t, q, "A")
+				var logs logbook
+				c := newConsumer(q, dead)
+				c.Handler = newJournal().waiter(context.Canceled)
+				c.Logger = logs.logger()
+				for _, lines := range []int{0, 1, 1} {
+					runFor(t, c, time.Minute)
+					require.Len(t, logs.with(queueMoveLine), lines)
+				}
+				require.Len(t, bodies(dead), 1)
+			})
+		})
+	}
+}

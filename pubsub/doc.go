@@ -101,6 +101,11 @@
 // [DeadLetterSource]. To always send a copy of the message as the handler got it, set the
 // Consumer's DeadLetterQueue and MaxReceiveCount.
 //
+// When a Consumer leaves a failed last attempt to SQS, it logs a warning with the id of the message
+// and the handler's error. SQS moves the message only after the backoff, so the Consumer logs an
+// error instead if the message will expire before then. Without sqs:GetQueueAttributes, it cannot
+// know which attempt is the last, and logs neither.
+//
 // SQS does not know where a copy came from, so name the destination when you redrive with the tools
 // of AWS. The Redrive of package awssqs and the dashboard find the destination in
 // [DeadLetterSource].

@@ -108,6 +108,17 @@ type retryLimits struct {
 	target    *target        // the dead-letter queue, or nil
 	noTarget  *targetProblem // the explanation for the log if target is nil
 	origin    *memsqs.Origin // lets an in-process queue move the message; nil for other queues
+
+	// queueMoves is set if the current attempt is known to be the last one that the queue allows.
+	// If the message is released, the queue moves it to its dead-letter queue after the backoff.
+	queueMoves bool
+}
+
+// expiresWithin reports whether the message expires before it can be received again, if it is
+// released now with the given backoff. It allows a second of margin, because the next receive takes
+// a moment and SQS rounds the backoff up.
+func (limits *retryLimits) expiresWithin(backoff time.Duration, now instant) bool {
+	return limits.expires != 0 && limits.expires.sub(now) <= backoff+time.Second
 }
 
 // reasonOf returns the text of err, shortened and cleaned so that it is a valid attribute value.

@@ -93,19 +93,19 @@ func (p *policy) decide(m *memsqs.Message, f *failure, limits *retryLimits, long
 	f.at = p.queue.loop.clock.read()
 	f.after = max(0, min(f.after, longest))
 
-	// Allow a second of margin, because the next receive takes a moment and SQS rounds the backoff
-	// up.
-	expires := limits.expires != 0 && limits.expires.sub(f.at) <= f.after+time.Second
+	expires := limits.expiresWithin(f.after, f.at)
 	hopeless := asked.permanent || limits.last
 	if expires && !hopeless {
 		f.err = fmt.Errorf("%w: %w", errRetention, f.err)
 	}
 	f.reason = reasonOf(f.err)
 	f.final = limits.last || expires
+	retriesEnd := hopeless || expires
 	switch {
-	case !hopeless && !expires: // The message gets another attempt.
-	case limits.target != nil:
+	case retriesEnd && limits.target != nil:
 		f.target = limits.target
+	case limits.queueMoves:
+		p.announceQueueMove(slog.LevelWarn, m, f, limits)
 	case expires:
 		cure := "set a longer retention or a shorter backoff, or " + limits.noTarget.cure
 		if asked.permanent { // More attempts would not help, so do not suggest them.
@@ -192,6 +192,8 @@ func (p *policy) retryLimitsOf(l *lease) *retryLimits {
 		limits.adopt(p.route.reach(own, p.target), s.MaxReceiveCount, at)
 	}
 	limits.last = limits.attempts > 0 && at.receives >= limits.attempts
+	// A queue that has delivered a message beyond its limit is evidently unable to move it.
+	limits.queueMoves = s.MaxReceiveCount > 0 && at.exact && at.receives == s.MaxReceiveCount
 	return limits
 }
 
