@@ -178,23 +178,33 @@ func BenchmarkRatio(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen opens a backlog of small messages with a BodyCache.
+// BenchmarkOpen opens a backlog of small messages, whose two attributes either differ or repeat.
 func BenchmarkOpen(b *testing.B) {
 	const n = 200_000
-	path, opts := newPath(b), Options{SyncInterval: time.Second, BodyCache: 64 << 20}
-	s, q := openOrders(b, path, opts)
-	for i := range n {
-		require.NoError(b, errorOf(q.Send(b.Context(), smallMessage(i))))
-	}
-	require.NoError(b, s.Close())
-	before := heap()
-	for b.Loop() {
-		var err error
-		s, err = Open(path, opts)
-		require.NoError(b, err)
-		q = openIn(b, s, memsqs.Config{Name: "orders"})
+	for _, attributes := range []string{"different", "repeated"} {
+		path := newPath(b)
+		s, q := openOrders(b, path, Options{SyncInterval: time.Second, BodyCache: 64 << 20})
+		for i := range n {
+			in := smallMessage(i)
+			if attributes == "repeated" {
+				in.Attributes = smallMessage(i % 5).Attributes
+			}
+			require.NoError(b, errorOf(q.Send(b.Context(), in)))
+		}
 		require.NoError(b, s.Close())
+		for _, cache := range []int64{64 << 20, 0} {
+			b.Run(fmt.Sprintf("%s/BodyCache=%d", attributes, cache), func(b *testing.B) {
+				var q memsqs.AnyQueue
+				before := heap()
+				for b.Loop() {
+					s, err := Open(path, Options{BodyCache: cache})
+					require.NoError(b, err)
+					q = openIn(b, s, memsqs.Config{Name: "orders"})
+					require.NoError(b, s.Close())
+				}
+				b.ReportMetric(float64(heap()-before)/n, "B/message")
+				b.ReportMetric(float64(b.Elapsed())/float64(b.N*q.Stats().Messages), "ns/message")
+			})
+		}
 	}
-	b.ReportMetric(float64(heap()-before)/n, "B/message")
-	b.ReportMetric(float64(b.Elapsed())/float64(b.N*q.Stats().Messages), "ns/message")
 }

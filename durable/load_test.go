@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -160,4 +161,50 @@ func TestNilPointerAsClock(t *testing.T) {
 	s := openStore(t, newPath(t), Options{noSync: true})
 	_, err := s.Queue(memsqs.Config{Name: "orders", Clock: (*memsqs.ManualClock)(nil)})
 	require.ErrorIs(t, err, memsqs.ErrInvalidConfig)
+}
+
+// backlogOf returns a file whose queue orders has n messages with the given attributes.
+func backlogOf(t *testing.T, n int, attributes func(i int) map[string]memsqs.Attribute) string {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{noSync: true, SyncInterval: time.Hour})
+	for i := range n {
+		require.NoError(t, errorOf(q.Send(t.Context(), memsqs.SendInput{Body: "job", Attributes: attributes(i)})))
+	}
+	require.NoError(t, s.Close())
+	return path
+}
+
+func TestStartDecodesRepeatedAttributesOnce(t *testing.T) {
+	const n = 1000
+	allocations := func(kinds int) float64 {
+		path := backlogOf(t, n, func(i int) map[string]memsqs.Attribute { return smallMessage(i % kinds).Attributes })
+		return testing.AllocsPerRun(1, func() {
+			s, _ := openOrders(t, path, Options{noSync: true})
+			require.NoError(t, s.Close())
+		}) / n
+	}
+	require.Less(t, allocations(5), allocations(n)-10)
+}
+
+func TestStartKeepsTheAttributesOfMessagesApart(t *testing.T) {
+	const n = 5 * maxRemembered
+	attributes := func(i int) map[string]memsqs.Attribute {
+		value := i // Every other message has a value of its own.
+		if i%2 == 1 {
+			value = i % 3
+		}
+		padding := strings.Repeat("-", value%2*maxRememberedSize)
+		return map[string]memsqs.Attribute{
+			"text":  {DataType: "String", StringValue: fmt.Sprint(value, padding)},
+			"bytes": {DataType: "Binary", BinaryValue: []byte{1, byte(value)}},
+		}
+	}
+	_, q := openOrders(t, backlogOf(t, n, attributes), Options{noSync: true, SyncInterval: time.Hour})
+	for i := range n {
+		msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
+		require.NoError(t, err)
+		require.Equal(t, attributes(i), msgs[0].Attributes)
+		msgs[0].Attributes["bytes"].BinaryValue[0] = 9
+		delete(msgs[0].Attributes, "text")
+	}
 }

@@ -1,6 +1,11 @@
 package durable
 
-import "time"
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+)
 
 // retentionCure is the advice in every log line about expired messages. The memsqs server replaces
 // any advice that names memsqs.Forever, because its users cannot set that value. So word each log
@@ -15,10 +20,33 @@ type startReport struct {
 	now       time.Time
 
 	kept        int           // expired messages that stay in the file for now
+	newlyKept   bool          // this start is the first to find some of the kept messages expired
 	timeLeft    time.Duration // the uptime that remains until the first kept message is deleted
 	deleted     int           // kept messages that were deleted at once, because they had no time left
 	returned    int           // messages that an earlier start found expired, but that are valid again
 	interrupted int           // messages that the queue delivers one at a time because of a crash
+
+	// These messages were in flight during the latest crash, and may have caused it.
+	deadLetters []suspect // messages that have no attempt left
+	retried     []suspect // messages that the queue delivers again
+}
+
+// A suspect is a message whose attempt the latest crash has interrupted.
+type suspect struct {
+	id      string
+	attempt int
+	last    bool // the message has no attempt left
+}
+
+// noteCrash records an interrupted attempt, if it deserves a line in the log. Every kill interrupts
+// some first attempts, so those deserve one only if the message becomes a dead letter.
+func (r *startReport) noteCrash(m suspect) {
+	switch {
+	case m.last:
+		r.deadLetters = append(r.deadLetters, m)
+	case m.attempt > 1:
+		r.retried = append(r.retried, m)
+	}
 }
 
 // logStart logs the facts of r that an operator should know. No lock of the store may be held,
@@ -29,7 +57,12 @@ type startReport struct {
 func (s *Store) logStart(r *startReport) {
 	s.logKeptDeleted(r.queue, r.deleted)
 	if r.kept > 0 {
-		s.logger().Error("durable: messages are past their retention and will be deleted; "+
+		// A program that runs only briefly keeps the same messages for many starts.
+		level := slog.LevelWarn
+		if r.newlyKept {
+			level = slog.LevelError
+		}
+		s.logger().Log(context.Background(), level, "durable: messages are past their retention and will be deleted; "+
 			"if the retention or the clock is wrong, correct it and restart in the time that is left",
 			"queue", r.queue, "messages", r.kept, "left", r.timeLeft.Truncate(time.Second),
 			"retention", r.retention, "now", r.now, "cure", retentionCure)
@@ -41,6 +74,29 @@ func (s *Store) logStart(r *startReport) {
 	if r.interrupted > 1 { // a single interrupted message causes no delay
 		s.logger().Warn("durable: messages that were in flight during a crash are delivered one at a time, "+
 			"because one of them may have caused it", "queue", r.queue, "messages", r.interrupted)
+	}
+	s.logSuspects(r)
+}
+
+// mostNamed is how many suspects the log names when a queue is opened.
+const mostNamed = 10
+
+// logSuspects names the messages that may have caused the latest crash. If there are too many, it
+// prefers dead letters, and then the messages with the most attempts. No lock of the store may be
+// held.
+func (s *Store) logSuspects(r *startReport) {
+	slices.SortStableFunc(r.retried, func(a, b suspect) int { return b.attempt - a.attempt })
+	all := slices.Concat(r.deadLetters, r.retried)
+	for _, m := range all[:min(len(all), mostNamed)] {
+		what := "durable: a message was in flight during a crash, and may have caused it"
+		if m.last {
+			what += "; it has no attempt left, and becomes a dead letter"
+		}
+		s.logger().Warn(what, "queue", r.queue, "message", m.id, "attempt", m.attempt)
+	}
+	if len(all) > mostNamed {
+		s.logger().Warn("durable: more messages may have caused the crash than the log names",
+			"queue", r.queue, "messages", len(all)-mostNamed, "dead_letters", max(0, len(r.deadLetters)-mostNamed))
 	}
 }
 

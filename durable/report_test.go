@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	keptLine        = `level=ERROR msg="durable: messages are past their retention and will be deleted;`
+	keptLine        = `msg="durable: messages are past their retention and will be deleted;`
 	keptDeletedLine = `level=ERROR msg="durable: messages that were past their retention at startup are now deleted"`
 	interruptedLine = `level=WARN msg="durable: messages that were in flight during a crash are delivered one at a time`
+	suspectLine     = `level=WARN msg="durable: a message was in flight during a crash, and may have caused it`
 	foreverCure     = `cure="give the queue a longer Retention, or memsqs.Forever"`
 )
 
@@ -34,7 +35,15 @@ func requireLines(t *testing.T, log string, want ...[]string) {
 }
 
 func keptFor(messages int, left string) []string {
-	return []string{keptLine, fmt.Sprintf("queue=jobs messages=%d left=%s retention=96h0m0s", messages, left), foreverCure}
+	return keptAt("ERROR", messages, left)
+}
+
+func stillKeptFor(messages int, left string) []string {
+	return keptAt("WARN", messages, left)
+}
+
+func keptAt(level string, messages int, left string) []string {
+	return []string{"level=" + level + " " + keptLine, fmt.Sprintf("queue=jobs messages=%d left=%s retention=96h0m0s", messages, left), foreverCure}
 }
 
 func keptDeleted(messages int) []string {
@@ -62,8 +71,8 @@ func forgetForever(t *testing.T, path string, after, uptime time.Duration) strin
 func TestStartLogsTheTimeThatKeptMessagesHaveLeft(t *testing.T) {
 	path := oldBacklog(t, 3)
 	requireLines(t, forgetForever(t, path, 30*day, 20*time.Hour), keptFor(3, "24h0m0s"))
-	requireLines(t, forgetForever(t, path, 40*day, 150*time.Minute), keptFor(3, "4h0m0s"))
-	requireLines(t, forgetForever(t, path, 50*day, 3*day), keptFor(3, "1h30m0s"), keptDeleted(3))
+	requireLines(t, forgetForever(t, path, 40*day, 150*time.Minute), stillKeptFor(3, "4h0m0s"))
+	requireLines(t, forgetForever(t, path, 50*day, 3*day), stillKeptFor(3, "1h30m0s"), keptDeleted(3))
 	requireLines(t, forgetForever(t, path, 60*day, 3*day))
 }
 
@@ -74,14 +83,14 @@ func TestStartLogsTheTimeOfTheFirstKeptMessage(t *testing.T) {
 		clock.Advance(20 * time.Hour)
 	})
 	requireLines(t, forgetForever(t, path, 40*day, 5*time.Hour), keptFor(5, "4h0m0s"), keptDeleted(3))
-	requireLines(t, forgetForever(t, path, 50*day, day), keptFor(2, "19h0m0s"), keptDeleted(2))
+	requireLines(t, forgetForever(t, path, 50*day, day), stillKeptFor(2, "19h0m0s"), keptDeleted(2))
 }
 
 // The time can run out between two steps of the timer. The next start then offers no more time.
 func TestStartLogsKeptMessagesThatItDeletesAtOnce(t *testing.T) {
 	path := oldBacklog(t, 3)
 	forgetForever(t, path, 30*day, 23*time.Hour+30*time.Minute)
-	requireLines(t, forgetForever(t, path, 40*day, 45*time.Minute), keptFor(3, "30m0s"))
+	requireLines(t, forgetForever(t, path, 40*day, 45*time.Minute), stillKeptFor(3, "30m0s"))
 	requireLines(t, forgetForever(t, path, 50*day, 0), keptDeleted(3))
 }
 
@@ -246,6 +255,119 @@ func TestStartWarnsOfMessagesThatAreDeliveredOneAtATime(t *testing.T) {
 	}
 }
 
+// onBothKinds runs a test with a started crashRun, for a standard and for a FIFO queue.
+func onBothKinds(t *testing.T, test func(r *crashRun)) {
+	for _, queue := range []string{"jobs", "jobs.fifo"} {
+		t.Run(queue, func(t *testing.T) {
+			r := &crashRun{T: t, path: newPath(t), name: queue, clock: memsqs.NewManualClock(sampleTime), opts: Options{noSync: true}}
+			r.start()
+			test(r)
+		})
+	}
+}
+
+func TestStartNamesAMessageThatKeepsCrashingTheProgram(t *testing.T) {
+	onBothKinds(t, func(r *crashRun) {
+		id := r.begin("a")[0].ID
+		r.crash(0)
+		requireLines(r.T, r.log.String())
+
+		require.Len(r, receive(r, r.queue), 1)
+		r.crash(0)
+		requireLines(r.T, r.log.String(), []string{suspectLine + `" `, "queue=" + r.name + " message=" + id + " attempt=2"})
+		r.crash(0) // The message was not in flight this time.
+		requireLines(r.T, r.log.String())
+
+		require.Len(r, receive(r, r.queue), 1)
+		r.crash(0)
+		requireLines(r.T, r.log.String(), []string{suspectLine + `; it has no attempt left, and becomes a dead letter"`, id + " attempt=3"})
+		r.crash(0)
+		requireLines(r.T, r.log.String())
+
+		require.Empty(r, receive(r, r.queue))
+		require.Equal(r, id, receive(r, r.dead)[0].ID)
+		r.crash(0) // That was its first attempt in the dead-letter queue.
+		requireLines(r.T, r.log.String())
+	})
+}
+
+func TestStartNamesNoInnocentMessage(t *testing.T) {
+	for name, end := range map[string]func(r *crashRun, m memsqs.Message){
+		"clean Close": func(r *crashRun, _ memsqs.Message) { r.restart() },
+		"expired":     func(r *crashRun, _ memsqs.Message) { r.crash(5 * day) },
+		"waiting for a retry": func(r *crashRun, m memsqs.Message) {
+			require.NoError(r, giveBack(r.queue, m.ReceiptHandle, time.Minute, "failed"))
+			r.crash(0)
+		},
+		"KeepInFlight": func(r *crashRun, _ memsqs.Message) {
+			r.opts.KeepInFlight = true
+			r.crash(0)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothKinds(t, func(r *crashRun) {
+				r.begin("a")
+				r.restart()
+				end(r, receive(r, r.queue)[0])
+				require.NotContains(r, r.log.String(), "crash,")
+			})
+		})
+	}
+}
+
+func TestStartNamesAFirstAttemptIfItWasTheLast(t *testing.T) {
+	path := newPath(t)
+	open := func(opts Options) memsqs.AnyQueue {
+		s := openStore(t, path, opts)
+		dead := openIn(t, s, memsqs.Config{Name: "dead"})
+		return openIn(t, s, memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 1})
+	}
+	q := open(Options{noSync: true})
+	send(t, q, "a")
+	id := receive(t, q)[0].ID
+	path = crash(t, path)
+	var log logBuffer
+	open(Options{noSync: true, Logger: log.logger()})
+	requireLines(t, log.String(), []string{suspectLine, "becomes a dead letter", id + " attempt=1"})
+}
+
+func TestStartNamesTenSuspectsAndDeadLettersFirst(t *testing.T) {
+	for name, tt := range map[string]struct {
+		retried, dead int
+		rest          string
+	}{
+		"few dead letters":  {20, 3, "messages=13 dead_letters=0"},
+		"many dead letters": {2, 15, "messages=7 dead_letters=5"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothKinds(t, func(r *crashRun) {
+				takeAll := func() {
+					for len(receive(r, r.queue)) > 0 {
+					}
+				}
+				// The messages with fewer attempts are older, but are hidden during the first round.
+				for i := range tt.retried {
+					require.NoError(r, giveBack(r.queue, r.begin(fmt.Sprint("retried", i))[0].ReceiptHandle, time.Hour, "failed"))
+				}
+				for i := range tt.dead {
+					r.begin(fmt.Sprint("dead", i))
+				}
+				r.restart()
+				takeAll()
+				r.clock.Advance(time.Hour)
+				takeAll()
+				r.crash(0)
+
+				log := r.log.String()
+				require.Equal(r, mostNamed, strings.Count(log, suspectLine))
+				require.Equal(r, min(tt.dead, mostNamed), strings.Count(log, "becomes a dead letter"))
+				require.Contains(r, log, `than the log names" file=`)
+				require.Contains(r, log, tt.rest)
+			})
+		})
+	}
+}
+
 // A logFunc is a log that calls a function for each line.
 type logFunc func(line string)
 
@@ -275,5 +397,5 @@ func TestStartAndDeletionAreLoggedWithoutLocks(t *testing.T) {
 	s = openStore(t, path, Options{noSync: true, Logger: logger})
 	openIn(t, s, cfg)
 	clock.Advance(day)
-	requireLines(t, log, keptFor(3, "24h0m0s"), []string{interruptedLine}, keptDeleted(3))
+	requireLines(t, log, stillKeptFor(3, "24h0m0s"), []string{interruptedLine}, keptDeleted(3))
 }
