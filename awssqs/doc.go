@@ -70,7 +70,8 @@
 //
 // Many existing IAM policies lack sqs:ChangeMessageVisibility. Without it, a Consumer can neither
 // extend a visibility timeout nor apply a backoff, and logs one error that says so. If you cannot
-// change the policy, set the Consumer's VisibilityTimeout above the time of your slowest handler.
+// change the policy, set the Consumer's VisibilityTimeout above three times the time of your
+// slowest handler, because the first extension is due after a third of the timeout.
 //
 // In a FIFO queue with ContentBasedDeduplication, jobs of different kinds (pubsub.Kind) must not
 // count as duplicates when their bodies are equal. So if a job has no DeduplicationID, Send and
@@ -110,8 +111,8 @@
 //   - moto cannot redrive.
 //   - GoAws cannot redrive, and lacks ChangeMessageVisibilityBatch. A Consumer therefore cannot
 //     extend a visibility timeout or apply a backoff: it logs warnings, and the message returns when
-//     its visibility timeout ends. Set VisibilityTimeout above the time that your handlers take.
-//     The kind of a job has no effect on deduplication.
+//     its visibility timeout ends. Set VisibilityTimeout above three times the time that your
+//     handlers take. The kind of a job has no effect on deduplication.
 //   - ElasticMQ reports neither a retention nor a maximum message size, so both are zero in Settings.
 //   - On Yandex Message Queue, the URL of a dead-letter queue cannot be derived from the redrive
 //     policy. The server moves a failed message after its last receive, without a reason. To get

@@ -119,6 +119,17 @@ type view struct {
 	Draft    url.Values // the values with which to fill the Send form, or nil
 }
 
+// explainCrossOrigin says why a request counts as cross-origin. Over plain HTTP, browsers send no
+// Sec-Fetch-Site header, so the check compares Origin with Host, which a proxy may have replaced.
+func explainCrossOrigin(r *http.Request) string {
+	if r.Header.Get("Sec-Fetch-Site") != "" {
+		return "The dashboard refuses cross-origin requests, and the browser says that this one comes from another web site."
+	}
+	return fmt.Sprintf("The dashboard refuses cross-origin requests. This one comes from %.100q, but its Host header is %.100q. "+
+		"If the dashboard is behind a proxy, the proxy must pass on the Host header with its port. "+
+		"In nginx, use: proxy_set_header Host $http_host;", r.Header.Get("Origin"), r.Host)
+}
+
 // ServeHTTP implements [http.Handler].
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !access.AllowsHost(r, h.AllowedHosts) {
@@ -126,7 +137,7 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := new(http.CrossOriginProtection).Check(r); err != nil {
-		http.Error(w, err.Error(), http.StatusForbidden)
+		http.Error(w, explainCrossOrigin(r), http.StatusForbidden)
 		return
 	}
 	header := w.Header()

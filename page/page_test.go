@@ -351,3 +351,32 @@ func TestAccess(t *testing.T) {
 	require.Equal(t, http.StatusOK, do("POST", "queues.example", "same-origin"))
 	require.Equal(t, 0, q.Stats().Messages)
 }
+
+// Over plain HTTP, a browser sends Origin but no Sec-Fetch-Site.
+func TestButtonsBehindAProxyNeedTheHostHeader(t *testing.T) {
+	const advice = "the proxy must pass on the Host header with its port"
+	for name, tt := range map[string]struct {
+		host, site string
+		status     int
+		advised    bool
+	}{
+		"replaced":         {"127.0.0.1:8080", "", http.StatusForbidden, true},
+		"without its port": {"jobs.example", "", http.StatusForbidden, true},
+		"passed on":        {"jobs.example:81", "", http.StatusOK, false},
+		"another web site": {"jobs.example:81", "cross-site", http.StatusForbidden, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := newQueue(t, memsqs.Config{Name: "q"})
+			send(t, q, memsqs.SendInput{Body: "17"})
+			r := httptest.NewRequest("POST", "http://"+tt.host+"/?queue=q", strings.NewReader("action=purge"))
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			r.Header.Set("Origin", "http://jobs.example:81")
+			r.Header.Set("Sec-Fetch-Site", tt.site)
+			w := httptest.NewRecorder()
+			Handler{Queues: []memsqs.AnyQueue{q}}.ServeHTTP(w, r)
+			require.Equal(t, tt.status, w.Code)
+			require.Equal(t, tt.status == http.StatusForbidden, q.Stats().Messages == 1)
+			require.Equal(t, tt.advised, strings.Contains(w.Body.String(), advice), w.Body.String())
+		})
+	}
+}

@@ -72,7 +72,8 @@ type Consumer struct {
 	// queue itself.
 	//
 	// On Amazon SQS, extensions and backoffs need the permission sqs:ChangeMessageVisibility. If
-	// you cannot grant it, set VisibilityTimeout above the time that your slowest handler takes.
+	// you cannot grant it, set VisibilityTimeout above three times the time that your slowest
+	// handler takes, because the first extension is due after a third of the timeout.
 	//
 	// If the queue responds slowly, a timeout of a few seconds can end before the Consumer has
 	// extended it. When that happens, the Consumer uses longer timeouts from then on.
@@ -153,8 +154,8 @@ type Consumer struct {
 	// Logger gets the Consumer's log lines. Nil means slog.Default().
 	//
 	// The Consumer logs failed handlers, dead letters, lost leases and errors of the queue, but
-	// never the body of a message. It warns of handlers that run far longer than others or that
-	// delay a shutdown. It also warns once of a duration that probably lacks its unit, such as a
+	// never the body of a message. It warns of handlers that run unusually long or that delay a
+	// shutdown. It also warns once of a duration that probably lacks its unit, such as a
 	// HandlerTimeout of 30, which means 30 nanoseconds.
 	Logger *slog.Logger
 

@@ -347,7 +347,7 @@ func TestHandlerThatRunsFarLongerThanOthersIsLogged(t *testing.T) {
 		require.NoError(t, stop())
 		first, _, _ := strings.Cut(logged.String(), "\n")
 		require.Contains(t, first, "age=1m0s busy=2 of=5")
-		require.LessOrEqual(t, strings.Count(logged.String(), "far longer"), 6, "less and less often")
+		require.Equal(t, 6, strings.Count(logged.String(), "runs for a long time"), "less and less often")
 	})
 }
 

@@ -51,11 +51,11 @@ func (s settler) change(batch line, began instant) error {
 
 // explainDenial logs that the queue denies changes of visibility timeouts, with the consequences
 // and the cure. It does so once for each Consumer. Renewals and releases need the same permission,
-// so the log line covers both.
+// so the log line covers both. The factor of three in the cure follows from lease.renewAt.
 func (s settler) explainDenial(err error) {
 	const (
 		what = "the queue denies changes of visibility timeouts, so a slow handler loses its message, and backoffs have no effect"
-		cure = "grant sqs:ChangeMessageVisibility, or set the Consumer's VisibilityTimeout above the time of the slowest handler"
+		cure = "grant sqs:ChangeMessageVisibility, or set the Consumer's VisibilityTimeout above three times the time of the slowest handler"
 	)
 	r := s.queue.loop.report
 	timeout := s.leases.length

@@ -68,3 +68,26 @@ func TestLogNamesOnlyTenHandlersAtAStop(t *testing.T) {
 		require.Equal(t, 10, strings.Count(log.String(), "busy=100"))
 	})
 }
+
+// The first job of a run has no others with which the warning could compare it.
+func TestWarningOfASlowHandlerNamesAMissingHandlerTimeout(t *testing.T) {
+	for name, tt := range map[string]struct {
+		timeout time.Duration
+		want    string
+	}{
+		"unset": {0, `msg="pubsub: handler runs for a long time; to cancel handlers that hang, set HandlerTimeout" age=1m0s`},
+		"set":   {time.Hour, `msg="pubsub: handler runs for a long time" age=1m0s`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newQueue(t, memsqs.Config{})
+				send(t, q, "a")
+				var logs logbook
+				c := &pubsub.Consumer{Queue: q, Handler: newJournal().sleeper(90 * time.Second), HandlerTimeout: tt.timeout, Logger: logs.logger()}
+				require.NoError(t, c.Drain(t.Context()))
+				require.Len(t, logs.lines, 1)
+				require.Contains(t, logs.lines[0], tt.want)
+			})
+		})
+	}
+}

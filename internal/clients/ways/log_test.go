@@ -65,6 +65,56 @@ func TestDeniedExtensionNamesItsCures(t *testing.T) {
 	}
 }
 
+// Renewals start after a third of the visibility timeout.
+func TestAdvisedVisibilityTimeoutEndsTheDenials(t *testing.T) {
+	const work = 45 * time.Second
+	onEachWay(t, func(t *testing.T, e *env) {
+		q := e.create(memsqs.Config{Name: "jobs"})
+		denying := e.deny(q, -1, "ChangeMessageVisibility")
+		run := func(timeout time.Duration) (log string, health error) {
+			e.put(q, timeout.String())
+			var text strings.Builder
+			c := &pubsub.Consumer{VisibilityTimeout: timeout, Logger: slog.New(slog.NewTextHandler(&text, nil))}
+			c.Handler = func(context.Context, memsqs.Message) error {
+				time.Sleep(work)
+				health = c.Health().Err
+				return nil
+			}
+			require.NoError(t, e.drain(denying, c))
+			return text.String(), health
+		}
+		log, health := run(work + time.Second)
+		require.Contains(t, log, "above three times the time of the slowest handler")
+		require.Error(t, health)
+
+		log, health = run(3*work + time.Second)
+		require.Empty(t, log)
+		require.NoError(t, health)
+	})
+}
+
+// Through the SDK, the server moves these dead letters, because the Consumer may not send.
+func TestEachDeadLetterHasOneLine(t *testing.T) {
+	onEachWay(t, func(t *testing.T, e *env) {
+		dead := e.create(memsqs.Config{Name: "dead"})
+		q := e.create(memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 3})
+		e.put(q, "a", "b", "c")
+		e.server.Fail(-1, "SendMessage", memsqstest.Code("AccessDenied"))
+		var log strings.Builder
+		require.NoError(t, e.drain(q, &pubsub.Consumer{
+			Handler: func(context.Context, memsqs.Message) error { return errStock },
+			Backoff: pubsub.Constant(time.Second),
+			Logger:  slog.New(slog.NewTextHandler(&log, nil)),
+		}))
+		require.Len(t, bodies(dead), 3)
+		require.Equal(t, 3, strings.Count(log.String(), "a dead letter"))
+		require.Equal(t, e.sdk, strings.Contains(log.String(), "the queue will make"))
+		for _, m := range dead.Peek(3) {
+			require.Regexp(t, `level=WARN .* a dead letter" error=.* message=`+m.ID+` .*receives=3`, log.String())
+		}
+	})
+}
+
 func TestEndlessRetriesNameTheirCure(t *testing.T) {
 	onEachWay(t, func(t *testing.T, e *env) {
 		q := e.create(memsqs.Config{Name: "jobs", Retention: memsqs.Forever})
