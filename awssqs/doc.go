@@ -105,10 +105,17 @@
 //
 // # Other servers
 //
-// We have run a Publisher and a Consumer against moto 5.1.22 and GoAws v0.5.4. We have not run
-// ElasticMQ or Yandex Message Queue; our tests imitate the replies in their source code.
+// We have run a Publisher and a Consumer against moto 5.1.22, GoAws v0.5.4, fauxqs 2.8.0 and kumo
+// v0.33.1. We have not run ElasticMQ or Yandex Message Queue; our tests imitate the replies in
+// their source code.
+//
+// A server must know the request parameter MessageSystemAttributeNames. Otherwise the ReceiveCount
+// of every message is zero, so the Consumer's own MaxReceiveCount never ends the attempts.
+// ElasticMQ has the parameter since 1.6.2 (its issue 1004), and LocalStack since June 2024 (its
+// pull request 10955).
 //
 //   - moto cannot redrive.
+//   - kumo cannot redrive, and returns messages without their GroupID.
 //   - GoAws cannot redrive, and lacks ChangeMessageVisibilityBatch. A Consumer therefore cannot
 //     extend a visibility timeout or apply a backoff: it logs warnings, and the message returns when
 //     its visibility timeout ends. Set VisibilityTimeout above three times the time that your

@@ -59,7 +59,8 @@ func (q *Queue) Calls(operations ...string) []Call {
 }
 
 // Inputs returns the inputs of the requests for q, as a mock would record them. The type parameter
-// In must be an input type of the AWS SDK v1 or v2. The name of that type selects the operation.
+// In must be an input type of package sqs of the AWS SDK v1 or v2; the input types of SNS do not
+// work. The name of the type selects the operation.
 //
 //	receives := memsqstest.Inputs[sqs.ReceiveMessageInput](q)
 //	require.EqualValues(t, 20, receives[0].WaitTimeSeconds)

@@ -58,7 +58,11 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 		}
 		b.opts.Logger.DebugContext(ctx, "outbox: skipped a duplicate", "handler", name, "queue", e.queue, "id", e.id)
 		if e.queue == "" && e.label != "" && !b.warnedOfUnnamed.Swap(true) {
-			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from a queue without a name; if several queues get the job, name them, or use different names for Once", "handler", name)
+			cure := "set Config.Name"
+			if q.Local == nil { // Without a Consumer, a name would not reach Once.
+				cure = "call Box.Once with a different name for each queue, in place of RouteOnce"
+			}
+			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from an unknown or unnamed queue; if several queues get the job, "+cure, "handler", name)
 		}
 		return nil
 	}
@@ -67,6 +71,9 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 // RouteOnce returns a route for [pubsub.ByKind] that handles each job of the given kind only once.
 // It combines [pubsub.Kind.Route] and [Box.Once]. The name that it passes to Once is "kind:"
 // followed by the kind.
+//
+// That name is the same for all queues. So if several queues get a job and there is no Consumer to
+// tell them apart, as in AWS Lambda, call Box.Once with a name for each queue instead.
 func RouteOnce[T any](b *Box, kind pubsub.Kind[T], handle func(ctx context.Context, tx *sql.Tx, m memsqs.Message, v T) error) pubsub.Route {
 	return kind.Route(func(ctx context.Context, m memsqs.Message, v T) error {
 		return b.Once("kind:"+string(kind), func(ctx context.Context, tx *sql.Tx, m memsqs.Message) error {

@@ -3,6 +3,8 @@ package outbox_test
 import (
 	"context"
 	"database/sql"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,6 +45,35 @@ func TestEnvelopeFromAnUnknownQueueIsKnownByItsID(t *testing.T) {
 			require.False(e, takesEffect(withoutID))
 		}
 	})
+}
+
+func TestWarningOfASkippedJobHasAdviceThatWorks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		withConsumer bool
+		cure         string
+	}{
+		"unnamed queue": {true, "set Config.Name"},
+		"no Consumer":   {false, "call Box.Once with a different name for each queue, in place of RouteOnce"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(e env) {
+				var log strings.Builder
+				box := e.boxWith(outbox.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				once := box.Once("h", func(context.Context, *sql.Tx, memsqs.Message) error { return nil })
+				q, m := newQueue(), job("1")
+				for range 3 {
+					if !tt.withConsumer {
+						require.NoError(e, once(ctx, m))
+						continue
+					}
+					must(q.Send(ctx, memsqs.SendInput{Body: m.Body, Attributes: m.Attributes}))
+					require.NoError(e, (&pubsub.Consumer{Queue: q, Handler: once}).Drain(ctx))
+				}
+				require.Equal(e, 1, strings.Count(log.String(), "level=WARN"), log.String())
+				require.Contains(e, log.String(), "if several queues get the job, "+tt.cure)
+			})
+		})
+	}
 }
 
 func TestEnvelopeTakesEffectOnceInEachUnnamedQueue(t *testing.T) {

@@ -293,6 +293,8 @@ func ExampleTopic() {
 	// billing has refund.partial
 }
 
+// RetryAfter suits a failure that concerns only one message, because it uses up an attempt. For a
+// rate limit that applies to all messages, call Consumer.Pause instead.
 func ExampleRetryAfter() {
 	queue, _ := memsqs.NewQueue(memsqs.Config{})
 	ctx, stop := context.WithCancel(context.Background())
@@ -302,7 +304,7 @@ func ExampleRetryAfter() {
 	consumer := pubsub.Consumer{
 		Queue: queue,
 		Handler: func(context.Context, memsqs.Message) error {
-			return pubsub.RetryAfter(10*time.Minute, errors.New("429 Too Many Requests"))
+			return pubsub.RetryAfter(10*time.Minute, errors.New("450 the mailbox is busy"))
 		},
 		Hooks: pubsub.Hooks{Released: func(m memsqs.Message, after time.Duration) {
 			fmt.Println(m.Body, "comes back in", after)

@@ -28,8 +28,8 @@ func (c *Consumer) Run(ctx context.Context) error { return c.run(ctx, false) }
 // retry have come back.
 func (c *Consumer) Drain(ctx context.Context) error { return c.run(ctx, true) }
 
-// A run is one call of Run or Drain. It connects the parts in this table, each of which uses only
-// the parts above it. The numbers refer to the promises in the package comment.
+// A run is one call of Run or Drain. It connects the parts in this table, each of which mostly
+// uses the parts above it. The numbers refer to the promises in the package comment.
 //
 //	report.go      hooks and the log
 //	loop.go        the lock and the timer

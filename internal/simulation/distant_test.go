@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -17,11 +18,22 @@ import (
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
-// A load is a backlog behind the AWS SDK, with 20 ms for each call.
+// A load is a stream or a backlog of messages behind the AWS SDK, with 20 ms for each call.
 type load struct {
 	groups int           // of a FIFO queue; zero for a standard queue
 	work   time.Duration // handlers take from a half to one and a half of it
 	length time.Duration // of the measurement, after a start of a quarter of that
+	gap    time.Duration // the mean of the random time between two sends; zero for a backlog
+}
+
+// send sends the messages of the load, until ctx is done.
+func (l load) send(ctx context.Context, q pubsub.Sender) {
+	p := pubsub.Publisher{Queue: q}
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := 0; i < 2000 && ctx.Err() == nil; i++ {
+		time.Sleep(time.Duration(random.ExpFloat64() * float64(l.gap)))
+		p.Publish(ctx, memsqs.SendInput{Body: "job", GroupID: fmt.Sprint(i % max(l.groups, 1))})
+	}
 }
 
 type handler = func(context.Context, memsqs.Message) error
@@ -30,12 +42,12 @@ type handler = func(context.Context, memsqs.Message) error
 func (l load) measure(t *testing.T, consume func(context.Context, pubsub.Receiver, handler)) (rate, cost float64) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, setup: setup{fifo: l.groups > 0}}
-		q := w.newQueue(memsqs.Config{Name: "jobs"})
-		p := pubsub.Publisher{Queue: q}
-		for i := range 2000 {
-			_, err := p.Publish(t.Context(), memsqs.SendInput{Body: "job", GroupID: fmt.Sprint(i % max(l.groups, 1))})
-			require.NoError(t, err)
-		}
+		q := w.newQueue(memsqs.Config{Name: "jobs", WaitTime: 20 * time.Second})
+		ctx, stop := context.WithCancel(t.Context())
+		var sending sync.WaitGroup
+		defer sending.Wait()
+		sending.Go(func() { l.send(ctx, q) })
+		synctest.Wait()
 		var requests, started, done atomic.Int64
 		client := w.client(false, func(server *sqshttp.Server, r *http.Request) (*http.Response, error) {
 			requests.Add(1)
@@ -43,7 +55,6 @@ func (l load) measure(t *testing.T, consume func(context.Context, pubsub.Receive
 			defer time.Sleep(10 * time.Millisecond)
 			return server.Do(r)
 		}, q)
-		ctx, stop := context.WithCancel(t.Context())
 		time.AfterFunc(l.length/4, func() {
 			requests.Store(0)
 			before := done.Load()
@@ -91,13 +102,13 @@ func TestDistantConsumer(t *testing.T) {
 		batch      bool
 		rate, cost float64 // the bars
 	}{
-		{"handlers of 1 ms", load{0, ms, 2 * s}, 0, false, 450, 0.22},
-		{"handlers of 1 s", load{0, s, 40 * s}, 0, false, 9.5, 1.15},
-		{"handlers of 50 ms", load{0, 50 * ms, 4 * s}, 0, false, 120, 0.55},
-		{"handlers of 50 ms, Prefetch", load{0, 50 * ms, 4 * s}, 20, false, 195, 0.22},
-		{"100 FIFO groups", load{100, 50 * ms, 2 * s}, 0, false, 135, 1.45},
-		{"100 FIFO groups, Prefetch", load{100, 50 * ms, 2 * s}, 20, false, 195, 1.35},
-		{"one FIFO group, Batch of 5 s", load{1, ms, 20 * s}, 0, true, 35, 2.1},
+		{"handlers of 1 ms", load{0, ms, 2 * s, 0}, 0, false, 450, 0.22},
+		{"handlers of 1 s", load{0, s, 40 * s, 0}, 0, false, 9.5, 1.15},
+		{"handlers of 50 ms", load{0, 50 * ms, 4 * s, 0}, 0, false, 120, 0.55},
+		{"handlers of 50 ms, Prefetch", load{0, 50 * ms, 4 * s, 0}, 20, false, 195, 0.22},
+		{"100 FIFO groups", load{100, 50 * ms, 2 * s, 0}, 0, false, 135, 1.45},
+		{"100 FIFO groups, Prefetch", load{100, 50 * ms, 2 * s, 0}, 20, false, 195, 1.35},
+		{"one FIFO group, Batch of 5 s", load{1, ms, 20 * s, 0}, 0, true, 35, 2.1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			rate, cost := tt.measure(t, func(ctx context.Context, q pubsub.Receiver, handle handler) {
@@ -116,6 +127,25 @@ func TestDistantConsumer(t *testing.T) {
 				rate, cost = tt.measure(t, plainLoop)
 				t.Logf("plain loop: %5.1f messages/s, %.2f requests each", rate, cost)
 			}
+		})
+	}
+}
+
+// Without a backlog, a plain loop rarely gets several messages from one receive either.
+func TestDistantConsumerWithoutABacklog(t *testing.T) {
+	consumer := func(ctx context.Context, q pubsub.Receiver, handle handler) {
+		if err := (&pubsub.Consumer{Queue: q, Handler: handle}).Run(ctx); err != nil {
+			t.Error(err)
+		}
+	}
+	for perSecond, dearer := range map[time.Duration]bool{1: false, 5: false, 10: false, 50: true} {
+		t.Run(fmt.Sprintf("%d per second", perSecond), func(t *testing.T) {
+			gap := time.Second / perSecond
+			l := load{groups: 100, work: 50 * time.Millisecond, length: 400 * gap, gap: gap}
+			_, cost := l.measure(t, consumer)
+			_, plainCost := l.measure(t, plainLoop)
+			t.Logf("requests for each message: Consumer %.2f, plain loop %.2f", cost, plainCost)
+			require.Equal(t, dearer, cost > 1.05*plainCost)
 		})
 	}
 }

@@ -83,6 +83,17 @@ func TestBadAddressBecomesADeadLetter(t *testing.T) {
 	})
 }
 
+func pauseWhenThrottled(c *pubsub.Consumer, isThrottled func(error) bool) {
+	handle := c.Handler
+	c.Handler = func(ctx context.Context, m memsqs.Message) error {
+		err := handle(ctx, m)
+		if err != nil && isThrottled(err) {
+			c.Pause(time.Minute) // Or as long as the Retry-After header says.
+		}
+		return err
+	}
+}
+
 func ready(c *pubsub.Consumer) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		h := c.Health()
@@ -124,6 +135,7 @@ func replaceLoop(client *sqs.Client, url string, handle func(context.Context, me
 		Handler:           handle,
 		Backoff:           pubsub.Constant(5 * time.Minute), // When a failed job is tried again.
 		VisibilityTimeout: 5 * time.Minute,                  // When a job comes back after a crash.
+		Grace:             5 * time.Minute,                  // How long a job may run on during a shutdown.
 		Concurrency:       1,                                // Raise it if handle is safe for concurrent use.
 	}
 }

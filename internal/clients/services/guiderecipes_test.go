@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/cipher"
+	"database/sql"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -122,6 +124,29 @@ func runWithPriority(ctx context.Context, urgent, other pubsub.Receiver) error {
 	start(urgent, 8)
 	start(other, 2)
 	return group.Wait()
+}
+
+type Export struct {
+	ID, Customer string
+	Deadline     time.Time // When to give up. The first sender sets it.
+}
+
+const exportJob pubsub.Kind[Export] = "export"
+
+var errNotReady = errors.New("the export is not ready")
+
+func exportRoute(jobs pubsub.Sender, download func(ctx context.Context, id string) error) pubsub.Route {
+	return exportJob.Route(func(ctx context.Context, m memsqs.Message, e Export) error {
+		err := download(ctx, e.ID)
+		if !errors.Is(err, errNotReady) {
+			return err
+		}
+		if time.Now().After(e.Deadline) {
+			return pubsub.Permanent(err)
+		}
+		// If the send succeeds, the handler returns nil, and the Consumer deletes the old message.
+		return exportJob.Send(ctx, jobs, e, pubsub.WithDelay(time.Minute), pubsub.WithGroup(e.Customer))
+	})
 }
 
 func coalesce(handle func(context.Context, memsqs.Message) error) func(context.Context, memsqs.Message) error {
@@ -254,6 +279,23 @@ func messageOf(r events.SQSMessage) memsqs.Message {
 		SentAt:          time.UnixMilli(number("SentTimestamp")),
 		FirstReceivedAt: time.UnixMilli(number("ApproximateFirstReceiveTimestamp")),
 	}
+}
+
+func newLambda(routes ...pubsub.Route) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
+	var limited []pubsub.Route
+	for _, route := range routes {
+		limited = append(limited, withLimits(route, 5, 5*time.Second))
+	}
+	return lambdaHandler(pubsub.ByKind(limited...))
+}
+
+func routeOnceIn[T any](box *outbox.Box, queue string, kind pubsub.Kind[T], handle func(context.Context, *sql.Tx, memsqs.Message, T) error) pubsub.Route {
+	return kind.Route(func(ctx context.Context, m memsqs.Message, job T) error {
+		once := box.Once(queue+":"+string(kind), func(ctx context.Context, tx *sql.Tx, m memsqs.Message) error {
+			return handle(ctx, tx, m, job)
+		})
+		return once(ctx, m)
+	})
 }
 
 func newTopic(archive, mailer pubsub.Sender) *pubsub.Topic {

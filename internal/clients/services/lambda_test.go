@@ -2,15 +2,21 @@ package services_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/aws/aws-lambda-go/events"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
 
@@ -119,4 +125,78 @@ func TestLambdaPassesTheMessageOn(t *testing.T) {
 		assert.Zero(t, got.SentAt.Sub(sentAt))
 		assert.Equal(t, time.Minute, got.FirstReceivedAt.Sub(sentAt))
 	})
+}
+
+func TestLambdaTimeoutForEachJobSparesTheRestOfTheBatch(t *testing.T) {
+	route := stepJob.Route(func(ctx context.Context, m memsqs.Message, step string) error {
+		if step == "hangs" {
+			return hang(ctx, m)
+		}
+		return nil
+	})
+	for name, tt := range map[string]struct {
+		handler     func(context.Context, events.SQSEvent) (events.SQSEventResponse, error)
+		deadLetters int
+	}{
+		"with a timeout": {newLambda(route), 1},
+		"without one":    {lambdaHandler(pubsub.ByKind(route)), 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				dead := memsqstest.NewQueue(t, memsqs.Config{Name: "dead"})
+				q := memsqstest.NewQueue(t, memsqs.Config{VisibilityTimeout: new(6 * time.Minute), DeadLetterQueue: dead, MaxReceiveCount: 5})
+				require.NoError(t, stepJob.Send(t.Context(), q, "hangs"))
+				for range 9 {
+					require.NoError(t, stepJob.Send(t.Context(), q, "good"))
+				}
+				go q.RunLambda(t.Context(), tt.handler, memsqstest.LambdaOptions{ReportBatchItemFailures: true, Timeout: time.Minute})
+				q.WaitEmpty(time.Hour)
+				assert.Equal(t, tt.deadLetters, dead.Stats().Messages)
+			})
+		})
+	}
+}
+
+func TestLambdaTakesEffectOnceInEachQueue(t *testing.T) {
+	type effect = func(context.Context, *sql.Tx, memsqs.Message, string) error
+	const jobs = 20
+	for name, tt := range map[string]struct {
+		route   func(box *outbox.Box, queue string, handle effect) pubsub.Route
+		effects int
+	}{
+		"a name for each queue": {func(box *outbox.Box, queue string, handle effect) pubsub.Route {
+			return routeOnceIn(box, queue, stepJob, handle)
+		}, 2 * jobs},
+		"RouteOnce": {func(box *outbox.Box, _ string, handle effect) pubsub.Route {
+			return outbox.RouteOnce(box, stepJob, handle)
+		}, jobs},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "app.db")
+			memsqstest.Test(t, func(t *testing.T) {
+				db := openDatabase(t, path)
+				sent := memsqstest.NewQueue(t, memsqs.Config{Name: "events"})
+				box, _ := runBox(t, db, sent)
+				for i := range jobs {
+					require.NoError(t, stepJob.Send(t.Context(), box.Sender(db, "jobs"), fmt.Sprint(i)))
+				}
+				time.Sleep(time.Minute)
+
+				var effects atomic.Int32
+				count := func(context.Context, *sql.Tx, memsqs.Message, string) error {
+					effects.Add(1)
+					return nil
+				}
+				for _, name := range []string{"billing", "shipping"} {
+					q := memsqstest.NewQueue(t, memsqs.Config{Name: name})
+					for _, m := range slices.Repeat(sent.Peek(jobs), 2) { // Each job arrives twice.
+						q.PutMessage(memsqs.Message{Body: m.Body, Attributes: m.Attributes})
+					}
+					go q.RunLambda(t.Context(), newLambda(tt.route(box, name, count)), memsqstest.LambdaOptions{ReportBatchItemFailures: true})
+					q.WaitEmpty(time.Hour)
+				}
+				assert.EqualValues(t, tt.effects, effects.Load())
+			})
+		})
+	}
 }

@@ -196,6 +196,61 @@ func TestUrgentJobsDoNotWaitForOthers(t *testing.T) {
 	})
 }
 
+func TestSnoozeUsesUpNoAttemptsAndEndsAtTheDeadline(t *testing.T) {
+	for name, tt := range map[string]struct {
+		readyAfter, takes time.Duration
+		deadLetters       int
+	}{
+		"ready at once": {0, 0, 0},
+		"ready in time": {time.Hour, time.Hour, 0},
+		"never ready":   {memsqs.Forever, 2*time.Hour + time.Minute, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				jobs, dead := inMemory(t)
+				start := time.Now()
+				export := Export{ID: "17", Customer: "ann", Deadline: start.Add(2 * time.Hour)}
+				require.NoError(t, exportJob.Send(t.Context(), jobs, export, pubsub.WithGroup("ann")))
+				c := newConsumer(jobs)
+				c.Handler = pubsub.ByKind(exportRoute(jobs, func(context.Context, string) error {
+					if time.Since(start) < tt.readyAfter {
+						return errNotReady
+					}
+					return nil
+				}))
+				c.Hooks.Handled = func(m memsqs.Message, _ error, _ time.Duration) {
+					assert.Equal(t, 1, m.ReceiveCount)
+					assert.Equal(t, "ann", m.GroupID)
+				}
+				require.NoError(t, c.Drain(t.Context()))
+				assert.Equal(t, tt.takes, time.Since(start))
+				assert.Equal(t, tt.deadLetters, dead.Stats().Messages)
+			})
+		})
+	}
+}
+
+func TestSnoozeWhoseSendFailsKeepsTheJob(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		queue, dead := inMemory(t)
+		jobs := memsqstest.Watch(t, queue)
+		require.NoError(t, exportJob.Send(t.Context(), jobs, Export{Deadline: time.Now().Add(time.Hour)}))
+		jobs.Fail(1, "SendMessage", memsqstest.Code("AccessDenied"))
+		calls := 0
+		c := newConsumer(jobs)
+		c.Handler = pubsub.ByKind(exportRoute(jobs, func(context.Context, string) error {
+			calls++
+			if calls < 3 {
+				return errNotReady
+			}
+			return nil
+		}))
+		require.NoError(t, c.Drain(t.Context()))
+		assert.Equal(t, 3, calls)
+		assert.Zero(t, dead.Stats().Messages)
+	})
+}
+
 func TestManyRequestsCauseOneRunAfterTheLast(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
 		jobs := newFIFOQueue(t)
@@ -442,6 +497,12 @@ func TestPauseSavesAllJobsOfALongOutage(t *testing.T) {
 		}
 		return err
 	}))
+	assert.Greater(t, outage(func(_ context.Context, err error) error {
+		if err != nil {
+			time.Sleep(time.Hour) // The ping ignores its context, against which the guide warns.
+		}
+		return err
+	}), 250)
 }
 
 func TestEventOfEventBridgeReachesItsHandler(t *testing.T) {

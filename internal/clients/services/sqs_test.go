@@ -67,6 +67,89 @@ func TestHandlerHasTheVisibilityTimeoutIfItCannotBeExtended(t *testing.T) {
 	}
 }
 
+// A killable queue stops renewing and releasing messages when its process has been killed.
+type killable struct {
+	pubsub.Queue
+	alive context.Context
+}
+
+func (q killable) Unwrap() pubsub.Queue { return q.Queue }
+
+func (q killable) ChangeVisibilityBatch(ctx context.Context, changes []memsqs.VisibilityChange) error {
+	if q.alive.Err() != nil {
+		return errDown
+	}
+	return q.Queue.ChangeVisibilityBatch(ctx, changes)
+}
+
+// A rolling deploy replaces three replicas in the unlucky order: each one that has the job is next.
+func TestReplacedLoopKeepsASlowJobThroughADeploy(t *testing.T) {
+	for name, tt := range map[string]struct {
+		defaultGrace bool
+		killAfter    time.Duration
+		deadLetters  int
+	}{
+		"platform waits":     {killAfter: time.Hour},
+		"platform kills":     {killAfter: 30 * time.Second},
+		"with default Grace": {defaultGrace: true, killAfter: time.Hour, deadLetters: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				jobs, dead, _ := existingQueue(t, nil)
+				client := awssqstest.ClientOf(t, jobs, dead)
+				start := func() (stop func()) {
+					alive, kill := context.WithCancel(t.Context())
+					c := replaceLoop(client, "jobs", func(ctx context.Context, _ memsqs.Message) error {
+						select {
+						case <-time.After(4 * time.Minute):
+							return nil
+						case <-ctx.Done():
+						case <-alive.Done():
+						}
+						return errDown
+					})
+					c.Queue = killable{awssqs.NewQueue(client, "jobs"), alive}
+					if tt.defaultGrace {
+						c.Grace = 0
+					}
+					ctx, terminate := context.WithCancel(t.Context())
+					go func() {
+						defer kill()
+						c.Run(ctx)
+					}()
+					return func() {
+						terminate()
+						time.AfterFunc(tt.killAfter, kill)
+						<-alive.Done()
+					}
+				}
+				for range 3 {
+					stop := start()
+					time.Sleep(10 * time.Second)
+					stop()
+				}
+				start()
+				jobs.WaitEmpty(time.Hour)
+				assert.Equal(t, tt.deadLetters, dead.Stats().Messages)
+			})
+		})
+	}
+}
+
+func TestReplacedLoopKeepsAHangingJobUntilItsHandlerTimeout(t *testing.T) {
+	for timeout, receives := range map[time.Duration]uint64{0: 1, 30 * time.Minute: 3} {
+		t.Run(timeout.String(), func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				jobs, _, c := existingQueue(t, hang)
+				c.HandlerTimeout = timeout
+				go c.Run(t.Context())
+				time.Sleep(11 * time.Hour)
+				assert.Equal(t, receives, jobs.Stats().Received)
+			})
+		})
+	}
+}
+
 func TestOnlyTheDeadlineEndsADrainThatMayNotCount(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
 		jobs, _, c := existingQueue(t, func(context.Context, memsqs.Message) error { return nil })
