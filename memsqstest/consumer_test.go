@@ -566,6 +566,33 @@ func TestPortsStayOpenOnlyIfConsumerNeverStops(t *testing.T) {
 	})
 }
 
+func TestMissingOrRefusedDeleteIsNotCalledLate(t *testing.T) {
+	after := func(d time.Duration) func(context.Context, *memsqstest.Env, memsqs.Message) {
+		return func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			env.Handle(ctx, m.Body)
+			time.AfterFunc(d, func() { remove(env, m) })
+		}
+	}
+	for name, tt := range map[string]struct {
+		opts    options
+		run     func(context.Context, *memsqstest.Env) error
+		failure string
+		late    bool
+	}{
+		"missing": {options{}, mutant("never deletes").run, "healthy dead letter", false},
+		"refused": {options{}, mutant("deletes by message id").run, "invalid call", false},
+		"late":    {options{}, loop{message: after(40 * time.Second)}.run, "", true},
+		// A FIFO queue refuses the expired handles, so only the warning names the cause.
+		"refused because it is late": {options{QueueName: "q.fifo"}, loop{message: after(40 * time.Second)}.run, "healthy dead letter", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reports := strings.Join(memsqstest.Reports(t, "first message", tt.opts, tt.run), "\n")
+			require.Contains(t, reports, tt.failure)
+			require.Equal(t, tt.late, strings.Contains(reports, "warning: late delete"), reports)
+		})
+	}
+}
+
 func TestFaultIsExplainedOnce(t *testing.T) {
 	output := inProcess(t, false, func() { memsqstest.CheckConsumer(t, options{}, mutant("deletes the whole batch").run) })
 	require.Equal(t, 1, strings.Count(output, "cure:"))

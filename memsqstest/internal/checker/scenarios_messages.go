@@ -42,8 +42,17 @@ func checkDelete(r *trial, t *task) {
 	state := r.tasks.stateOf(t)
 	end, deleted := r.queue.Log.FirstLease(t.messageID)
 	inTime := state.successes > 0 && state.handledAt < end
-	if inTime && !deleted {
-		r.findings.warn(lateDelete, "message %.8s was handled %s before it became visible again, and no call failed on purpose", t.messageID, watch.Short(end-state.handledAt))
+	if !inTime || deleted {
+		return
+	}
+	r.findings.warn(lateDelete, "message %.8s was handled %s before it became visible again, and no call failed on purpose", t.messageID, watch.Short(end-state.handledAt))
+
+	deletes := r.queue.Trace.Since(0, "DeleteMessage")
+	leaseEnd := time.Now().Add(end - r.queue.Log.Elapsed())
+	cameLate := len(deletes) > 0 && !deletes[0].Start.Before(leaseEnd)
+	wasDeleted := r.queue.Log.Count(t.messageID, memsqs.EventDeleted) > 0
+	if !cameLate && !wasDeleted { // The delete is missing or refused, and these faults say so.
+		r.findings.supersede(lateDelete, healthyDeadLetter, stuckQueue, invalidCall)
 	}
 }
 
