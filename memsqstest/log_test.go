@@ -92,7 +92,8 @@ func publish(call request, body, deduplicationID string) string {
 func TestLogShowsUnknownURL(t *testing.T) {
 	const want = `SendMessage finds no queue for "http://localhost/1/made-up" \(2 times\)\n` +
 		`.*DeleteMessageBatch finds no queue for ""\n` +
-		`.*GetQueueUrl finds no queue for "misspelt"\n.*now:`
+		`.*GetQueueUrl finds no queue for "misspelt"\n` +
+		`.*refused +CreateQueue: InvalidAttributeName: .*\n.*now:`
 	onEachWay(t, want, func(t *testing.T, _ *memsqstest.Queue, call request) {
 		for range 2 {
 			call("SendMessage&QueueUrl=http://localhost/1/made-up&MessageBody=a")
@@ -111,6 +112,18 @@ func TestEndpointWithoutQueuesShowsUnknownURL(t *testing.T) {
 		t.Error("wrong")
 	})
 	require.Contains(t, output, `a request found no queue for "made-up", because the endpoint had no queues`)
+}
+
+func TestEndpointWithoutQueuesShowsARefusedCreateQueue(t *testing.T) {
+	e, call := startEndpoint(t, memsqstest.ServeOptions{})
+	output := failure(t, func(t testing.TB) {
+		e.Reset(t)
+		call("GetQueueUrl&QueueName=orders")
+		call("CreateQueue&QueueName=orders&Attribute.1.Name=Wrong%0D&Attribute.1.Value=1")
+		t.Error("wrong")
+	})
+	require.Contains(t, output, `a request found no queue for "orders"`)
+	require.Contains(t, output, `no queues: CreateQueue: InvalidAttributeName: Unknown Attribute Wrong\r.`)
 }
 
 func TestLogShowsDroppedDuplicates(t *testing.T) {

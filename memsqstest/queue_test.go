@@ -52,6 +52,12 @@ func (r *recorder) Fatal(args ...any) {
 
 func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
 
+func (r *recorder) cleanUp() {
+	for _, f := range slices.Backward(r.cleanups) {
+		f()
+	}
+}
+
 // failure runs a test that must fail, and returns what it prints.
 func failure(t *testing.T, test func(t testing.TB)) string {
 	t.Helper()
@@ -64,9 +70,7 @@ func failure(t *testing.T, test func(t testing.TB)) string {
 		}()
 		test(r)
 	}()
-	for _, f := range slices.Backward(r.cleanups) {
-		f()
-	}
+	r.cleanUp()
 	require.True(t, r.failed, "the test must fail")
 	return r.output.String()
 }

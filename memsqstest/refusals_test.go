@@ -3,6 +3,7 @@ package memsqstest_test
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,71 @@ func TestLogShowsRefusedRequests(t *testing.T) {
 		call("SetQueueAttributes&Attribute.1.Name=Wrong&Attribute.1.Value=1" + queue)
 		call("ReceiveMessage" + queue)
 	})
+}
+
+func TestLogShowsRefusedCallsThatNameNoQueue(t *testing.T) {
+	const want = `queue.fifo:\n.*refused +Publish: NotFound: Topic does not exist \(3 times, the last at \w+\)\n` +
+		`.*refused +CreateQueue: InvalidParameterValue: .*\n` +
+		`.*refused +an entry of PublishBatch: InvalidParameter: .*\n` +
+		`.*refused +Unknown: InvalidAction: .*\n` +
+		`.*now: the queue is empty\n`
+	const topic = "&TopicArn=arn:aws:sns:us-east-1:000000000000:news"
+	onEachWay(t, want, func(t *testing.T, _ *memsqstest.Queue, call request) {
+		for range 3 {
+			call("Publish&Message=a" + topic)
+			call("ReceiveMessage&QueueUrl=queue.fifo")
+		}
+		call("CreateQueue&QueueName=a+b")
+		call("CreateTopic&Name=news")
+		call("PublishBatch" + topic + strings.ReplaceAll("&Id=1&Message=a&MessageStructure=json", "&", "&PublishBatchRequestEntries.member.1."))
+		call("Unknown")
+	})
+}
+
+func TestLogDoesNotShowAFailedPublishAsRefused(t *testing.T) {
+	onEachWay(t, `queue.fifo:\n.* failure +Publish: .* \(2 times\)\n.*now:`, func(t *testing.T, q *memsqstest.Queue, call request) {
+		subscribe(t, call)
+		q.Fail(2, "Publish", memsqstest.Code("InvalidParameter"))
+		publish(call, "a", "a")
+		const entry = "&Id=1&Message=a&MessageGroupId=g&MessageDeduplicationId=b"
+		call("PublishBatch" + newsTopic + strings.ReplaceAll(entry, "&", "&PublishBatchRequestEntries.member.1."))
+	})
+}
+
+func TestLogOmitsTheRefusalsOfAnotherQueue(t *testing.T) {
+	e, call := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+	e.NewQueue(memsqs.Config{Name: "neighbour"})
+	for name, tt := range map[string]struct{ own, want string }{
+		"no call of its own": {"", `mine:\n.*now: the queue is empty\n$`},
+		"its own failure":    {"ReceiveMessage&WaitTimeSeconds=21&QueueUrl=mine", `mine:\n.*refused.*\n.*now: .*\n +the last call failed: ReceiveMessage: .*\n$`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer call("DeleteQueue&QueueUrl=mine")
+			output := failure(t, func(t testing.TB) {
+				memsqstest.Watch(t, e.NewQueue(memsqs.Config{Name: "mine"}))
+				if tt.own != "" {
+					call(tt.own)
+				}
+				call("DeleteMessageBatch&QueueUrl=neighbour")
+				call("DeleteMessageBatch&QueueUrl=neighbour&DeleteMessageBatchRequestEntry.1.Id=a&DeleteMessageBatchRequestEntry.1.ReceiptHandle=bad")
+				call("SetQueueAttributes&Attribute.1.Name=Wrong&Attribute.1.Value=1&QueueUrl=neighbour")
+				t.Error("wrong")
+			})
+			require.Regexp(t, tt.want, output)
+		})
+	}
+}
+
+func TestLogEscapesRefusedValues(t *testing.T) {
+	for value, want := range map[string]string{"shop\r": `shop\r`, "\x1b[31mred": `\x1b[31mred`, "a\nb": `a\nb`, "café\u00a0": `café\u00a0`} {
+		t.Run(want, func(t *testing.T) {
+			output := logOf(t, func(t testing.TB, q *memsqstest.Queue) {
+				get(t.Context(), memsqstest.HTTPClient(t, q), "http://localhost/queue?Action=SendMessage&MessageBody=a&MessageGroupId="+url.QueryEscape(value))
+			})
+			require.NotContains(t, output, value)
+			require.Equal(t, 2, strings.Count(output, "Value "+want+" for"), "in the row and as the last call")
+		})
+	}
 }
 
 func TestLogShowsRefusedMethods(t *testing.T) {
@@ -94,7 +160,7 @@ func TestLongLogKeepsItsRefusals(t *testing.T) {
 			}
 			t.Error("wrong")
 		})
-		require.Regexp(t, `… 201 earlier events\n +0s  refused +DeleteMessage: .* \(200 times, the last at 3h19m\)\n`, output)
+		require.Regexp(t, `receive 1, .*\n +0s  refused +DeleteMessage: .* \(200 times, the last at 3h19m\)\n`, output)
 		require.Equal(t, 1, strings.Count(output, "refused"))
 	})
 }

@@ -23,7 +23,11 @@ package memsqstest
 // test shows them, and [Queue.Calls] returns their errors.
 func (q *Queue) CheckWarnings() {
 	q.t.Helper()
-	for _, w := range q.watch.Warnings(q.loopWarning()) {
+	loop := q.loopWarning()
+	if q.sharesEndpoint { // The calls of a parallel test must not fail this one.
+		loop = q.watch.Log.CallSummary().OwnFlood
+	}
+	for _, w := range q.watch.Warnings(loop) {
 		q.t.Error(w)
 	}
 }

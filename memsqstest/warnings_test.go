@@ -1,6 +1,7 @@
 package memsqstest_test
 
 import (
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,4 +115,73 @@ func TestCheckWarningsPasses(t *testing.T) {
 		}
 		q.CheckWarnings()
 	})
+}
+
+func TestWatchOnAnEndpointReportsOnlyItsOwnFlood(t *testing.T) {
+	const badEntry = "&DeleteMessageBatchRequestEntry.1.Id=a&DeleteMessageBatchRequestEntry.1.ReceiptHandle=bad"
+	for name, tt := range map[string]struct {
+		action       string
+		beforeWatch  bool
+		warnsOfCalls bool
+	}{
+		"short polls":                 {action: "ReceiveMessage&QueueUrl=mine", warnsOfCalls: true},
+		"refused deletes":             {action: "DeleteMessage&QueueUrl=mine&ReceiptHandle=bad", warnsOfCalls: true},
+		"invalid receives":            {action: "ReceiveMessage&QueueUrl=mine&WaitTimeSeconds=21", warnsOfCalls: true},
+		"before Watch":                {action: "ReceiveMessage&QueueUrl=mine", beforeWatch: true},
+		"neighbour's short polls":     {action: "ReceiveMessage&QueueUrl=neighbour"},
+		"neighbour's invalid batch":   {action: "DeleteMessageBatch&QueueUrl=neighbour"},
+		"neighbour's invalid entry":   {action: "DeleteMessageBatch&QueueUrl=neighbour" + badEntry},
+		"neighbour's removed queue":   {action: "ReceiveMessage&QueueUrl=removed"},
+		"neighbour's refused Publish": {action: "Publish&Message=a&TopicArn=arn:aws:sns:us-east-1:000000000000:none"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			host := &recorder{TB: t} // the test of the endpoint, which its own queues fail
+			defer host.cleanUp()
+			test := &recorder{TB: t}
+			defer test.cleanUp()
+			e := memsqstest.Serve(host, memsqstest.ServeOptions{LikeContainer: true})
+			mine := e.NewQueue(memsqs.Config{Name: "mine"})
+			neighbour := e.NewQueue(memsqs.Config{Name: "neighbour"})
+			call := requestsTo(t, &http.Client{Transport: e.Server}, "http://localhost")
+
+			// A busy machine can be too slow for a flood, so go on until the queue has seen one.
+			flood := func(q *memsqstest.Queue, r *recorder) {
+				for start := time.Now(); !r.failed; q.CheckWarnings() {
+					require.Less(t, time.Since(start), time.Minute, "no warning")
+					for range 1000 {
+						call(tt.action)
+					}
+				}
+			}
+			if tt.beforeWatch {
+				flood(mine, host)
+			}
+			watched := memsqstest.Watch(test, mine)
+			if tt.warnsOfCalls {
+				flood(watched, test)
+				require.Regexp(t, `^the program makes 200 fruitless calls within a second; .*\n$`, test.output.String())
+				return
+			}
+			flood(neighbour, host)
+			watched.CheckWarnings()
+			require.False(t, test.failed, test.output.String())
+		})
+	}
+}
+
+func TestWatchCountsEachMethodCallOnce(t *testing.T) {
+	e := memsqstest.Serve(t, memsqstest.ServeOptions{LikeContainer: true})
+	q := memsqstest.Watch(t, e.NewQueue(memsqs.Config{}))
+	for range 199 {
+		require.Error(t, q.Delete(t.Context(), "bad"))
+	}
+	q.CheckWarnings()
+}
+
+func TestFloodIsNoWarningWithoutAnEndpoint(t *testing.T) {
+	q := memsqstest.Watch(t, memsqstest.NewQueue(t, memsqs.Config{}))
+	for range 1000 {
+		require.Error(t, q.Delete(t.Context(), "bad"))
+	}
+	q.CheckWarnings()
 }

@@ -119,6 +119,7 @@ func (c *call) publishBatch(in *publishBatchInput) (any, error) {
 	out := publishBatchOutput{[]publishedEntry{}, []failedEntry{}}
 	for i, e := range entries {
 		if errs[i] != nil {
+			c.EntryFailed(errs[i])
 			out.Failed = append(out.Failed, failed(e.Id, errs[i]))
 		} else {
 			out.Successful = append(out.Successful, publishedEntry{e.Id, all[i].receipt})

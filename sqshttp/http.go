@@ -32,6 +32,8 @@ type call struct {
 	query     bool   // the request uses the Query protocol, not JSON
 	body      []byte
 	release   func() // releases the bytes that the call has taken from a budget; see hold
+
+	namesQueue bool // the input names an existing queue; set only if a test watches any queue
 }
 
 // operations maps the name of each SQS operation to its handler. A handler reads its input with the
@@ -73,7 +75,6 @@ func operation[In any](do func(*call, *In) (any, error)) func(*call, func(any) e
 	return func(c *call, decode func(any) error) (any, error) {
 		in := new(In)
 		if err := decode(in); err != nil {
-			c.noteUnreadable(err)
 			return nil, err
 		}
 		return c.watched(in, func() (any, error) {
@@ -200,6 +201,8 @@ func (c *call) answer() (*http.Response, error) {
 	if refused != nil && refused.unknownURL != nil {
 		attrs = append(attrs, slog.String("queue_url", *refused.unknownURL))
 		c.noteUnknown(*refused.unknownURL)
+	} else if refused != nil && !c.namesQueue {
+		c.noteRefusal(cmp.Or(c.operation, "a request"), refused)
 	}
 	attrs = append(attrs, slog.Duration("took", time.Since(start)), slog.String("result", result))
 	s.opts.Logger.LogAttrs(r.Context(), level, "request", attrs...)

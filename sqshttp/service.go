@@ -112,6 +112,7 @@ func (c *call) doSNS(form *query.Form) (any, error) {
 		TraceHeader: c.traceHeader(),
 		Reserve:     reserve,
 		Decode:      func(in any) error { return query.SNS.Decode(form, in) },
+		EntryFailed: func(err error) { c.noteRefusal("an entry of "+c.operation, injectedError(err)) },
 	})
 	return out, injectedError(err)
 }

@@ -51,6 +51,9 @@ type Call struct {
 	// query.Protocol.Decode.
 	Decode func(input any) error
 
+	// EntryFailed reports the error of a batch entry, so that the log of a failed test can show it.
+	EntryFailed func(err error)
+
 	// Reserve is like Host.CheckMemory, but it keeps the memory reserved until the request ends.
 	// Use it if the operation allocates much more than the size of the request. Pass the total
 	// number of bytes that the request needs, including those that it has already reserved.

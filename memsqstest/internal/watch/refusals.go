@@ -23,7 +23,7 @@ func (l *Log) Refused(operation string, err error) {
 			l.Refused("an entry of "+operation, batch.Failed[i])
 		}
 	} else if fault.IsRefusal(err) && !l.wasInjected(err) {
-		l.addRefusal(operation + ": " + err.Error())
+		l.addRefusal(Escape(operation + ": " + err.Error()))
 	}
 }
 
@@ -62,6 +62,7 @@ func (l *Log) addRefusal(text string) {
 	if i, ok := l.refusals[reason]; ok {
 		l.events[i].repeats++
 		l.events[i].lastAt = at
+		l.events[i].scattered = true
 		return
 	}
 	l.refusals[reason] = len(l.events)

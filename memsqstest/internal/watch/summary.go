@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -27,6 +28,11 @@ type CallSummary struct {
 	Loop    string // a warning about the latest call that was delayed as part of a busy loop
 	Flood   string // a warning about the latest flood of fruitless calls; see floodCalls
 
+	// OwnFlood is like Flood, but counts only the calls for the log's own queue. Flood also counts
+	// the requests that reach no queue, which on a shared endpoint can come from other tests.
+	OwnFlood string
+
+	triedDelete      bool          // true once there has been a delete that was not for another queue
 	changesAtReceive int           // the log's ChangeCount when the latest receive ended
 	lastLoop         time.Duration // the end time of the call in the Loop warning
 
@@ -34,8 +40,26 @@ type CallSummary struct {
 	// successful call that makes no progress (see fault.NoChange) leaves it unchanged.
 	lastError string
 
-	second    time.Time // the start of the current second of real time
-	fruitless int       // the number of fruitless calls in that second
+	fruitless, ownFruitless floodMeter // the meters behind Flood and OwnFlood
+}
+
+// A floodMeter counts the fruitless calls in each second of real time.
+type floodMeter struct {
+	second time.Time // the start of the current second
+	calls  int
+}
+
+// add counts a fruitless call. It returns a warning if that call makes a flood, and "" otherwise.
+func (m *floodMeter) add(call fault.Call) string {
+	if time.Since(m.second) >= time.Second {
+		m.second = time.Now()
+		m.calls = 0
+	}
+	m.calls++
+	if m.calls != floodCalls() {
+		return ""
+	}
+	return Escape(fmt.Sprintf("the program makes %d fruitless calls within a second; the last result of %s was: %s", m.calls, call.Operation, call.Fruitless))
 }
 
 // floodCalls returns how many fruitless calls in one second count as a busy loop, even if the loop
@@ -68,31 +92,35 @@ func (l *Log) Called(call fault.Call) {
 		// The loop alternates between a failing call and a harmless one. Report the error, because
 		// it explains the loop.
 		call.Fruitless = c.lastError
-	} else {
-		c.lastError = ""
+	} else if !call.ForOtherQueue {
+		c.lastError = errorText(call.Operation, call.Error)
 	}
-	if call.Error != "" {
-		c.lastError = call.Operation + ": " + call.Error
+	if isDelete(call.Operation) && !call.ForOtherQueue {
+		c.triedDelete = true
 	}
-	if call.Invalid != "" && c.Invalid == "" {
-		c.Invalid = call.Operation + ": " + call.Invalid
+	if c.Invalid == "" {
+		c.Invalid = errorText(call.Operation, call.Invalid)
 	}
 	if call.Fruitless != "" {
 		c.addFruitless(call, at)
 	}
 }
 
-func (c *CallSummary) addFruitless(call fault.Call, at time.Duration) {
-	if time.Since(c.second) >= time.Second {
-		c.second = time.Now()
-		c.fruitless = 0
+// errorText returns the text for the error of an operation, or "" if there was no error.
+func errorText(operation, err string) string {
+	if err == "" {
+		return ""
 	}
-	c.fruitless++
-	if c.fruitless == floodCalls() {
-		c.Flood = fmt.Sprintf("the program makes %d fruitless calls within a second; the last result of %s was: %s", c.fruitless, call.Operation, call.Fruitless)
+	return Escape(operation + ": " + err)
+}
+
+func (c *CallSummary) addFruitless(call fault.Call, at time.Duration) {
+	c.Flood = cmp.Or(c.fruitless.add(call), c.Flood)
+	if call.Own {
+		c.OwnFlood = cmp.Or(c.ownFruitless.add(call), c.OwnFlood)
 	}
 	if call.Slowed {
-		c.Loop = fmt.Sprintf("the program calls %s in a loop without a pause; the last result was: %s", call.Operation, call.Fruitless)
+		c.Loop = Escape(fmt.Sprintf("the program calls %s in a loop without a pause; the last result was: %s", call.Operation, call.Fruitless))
 		c.lastLoop = at
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/memsqs/memsqs"
 )
@@ -13,10 +15,7 @@ import (
 // This file formats a log as a table.
 
 const (
-	// A table shows the last maxRows events. Before them, it shows up to maxEarlyRefusals earlier
-	// refusals, but no other earlier events.
-	maxRows          = 200
-	maxEarlyRefusals = 20
+	shortID = 8 // how many characters of a message's id the table shows
 
 	// These limit how many characters of a body the table shows: firstBody applies to the first row
 	// of a message, and laterBody to its later rows.
@@ -46,29 +45,28 @@ func (l *Log) String() string {
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "what happened in queue %s:\n", l.queue.Config().Name)
-	if len(events) > maxRows {
-		early, late := events[:len(events)-maxRows], events[len(events)-maxRows:]
-		kept := slices.DeleteFunc(early, func(e event) bool { return e.Event != eventRefused })
-		kept = kept[:min(len(kept), maxEarlyRefusals)]
-		if omitted := len(early) - len(kept); omitted > 0 {
-			fmt.Fprintf(&b, "  … %d earlier events\n", omitted)
-		}
-		events = slices.Concat(kept, late)
-	}
 	shown := make(map[string]bool) // by message id
-	for _, e := range events {
-		limit := firstBody
-		if shown[e.id] {
-			limit = laterBody
+	writeRows := func(events []event) {
+		for _, e := range events {
+			limit := firstBody
+			if shown[e.id] {
+				limit = laterBody
+			}
+			shown[e.id] = true
+			row := fmt.Sprintf("%9s  %-11s  %s", Short(e.at), e.Event, e.text(limit, l.queue.FIFO()))
+			row = strings.ReplaceAll(row, "\n", "\n"+indent)
+			b.WriteString(strings.TrimRight(row, " ") + "\n")
 		}
-		shown[e.id] = true
-		row := fmt.Sprintf("%9s  %-11s  %s", Short(e.at), e.Event, e.text(limit, l.queue.FIFO()))
-		row = strings.ReplaceAll(row, "\n", "\n"+indent)
-		b.WriteString(strings.TrimRight(row, " ") + "\n")
 	}
+	beginning, rest, omitted := cutMiddle(sumUp(events))
+	writeRows(beginning)
+	if omitted > 0 {
+		fmt.Fprintf(&b, "  … %d events are left out\n", omitted)
+	}
+	writeRows(rest)
 	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
 	fmt.Fprintf(&b, "%9s  now: %s", Short(l.Elapsed()), state)
-	for _, line := range l.Diagnosis() {
+	for _, line := range append(l.Diagnosis(), l.omissions()...) {
 		fmt.Fprintf(&b, "\n%9s  %s", "", line)
 	}
 	return b.String()
@@ -76,7 +74,7 @@ func (l *Log) String() string {
 
 // text returns the last column of the table, with up to limit characters of the body.
 func (e *event) text(limit int, fifo bool) string {
-	if e.Event == eventRefused && e.repeats > 0 {
+	if e.scattered {
 		return fmt.Sprintf("%s (%d times, the last at %s)", e.detail, e.repeats+1, Short(e.lastAt))
 	}
 	if e.id == "" && e.repeats > 0 {
@@ -85,7 +83,7 @@ func (e *event) text(limit int, fifo bool) string {
 	if e.id == "" {
 		return e.detail
 	}
-	message := fmt.Sprintf("%.8s %s", e.id, Quote(e.body, limit))
+	message := fmt.Sprintf("%.*s %s", shortID, e.id, Quote(e.body, limit))
 	if fifo {
 		message += " of group " + e.group
 	}
@@ -147,6 +145,22 @@ func Quote(body string, limit int) string {
 		return fmt.Sprintf("%#q", body)
 	}
 	return fmt.Sprintf("%q", body)
+}
+
+// Escape replaces the invisible characters of a text with the escapes of a Go string. Error texts
+// contain the refused values, in which such a character is often the very reason for the refusal.
+func Escape(text string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		character := text[:size]
+		text = text[size:]
+		if !strconv.IsPrint(r) || !utf8.ValidString(character) {
+			character = strings.Trim(strconv.Quote(character), `"`)
+		}
+		b.WriteString(character)
+	}
+	return b.String()
 }
 
 // Short formats a duration in whole milliseconds, without trailing zero units: "1h", not "1h0m0s".
