@@ -19,8 +19,8 @@
 // Messages keep their ids, their order, their receive counts and their receipt handles. A message
 // that was waiting for a retry keeps its backoff. Messages that were in flight are visible at once,
 // unless you set KeepInFlight in [Options]. After a crash, such messages are delivered one at a
-// time, because one of them may have caused the crash. The log names those that had been tried
-// before, and those that become dead letters.
+// time, because one of them may have caused the crash. The log names such a message if it had
+// been tried before, or if it becomes a dead letter.
 //
 // The file does not store configurations, so a queue always has the [memsqs.Config] that you open
 // it with. In particular, pass the same Retention at every start. The totals in [memsqs.Stats]

@@ -135,7 +135,7 @@ func replaceLoop(client *sqs.Client, url string, handle func(context.Context, me
 		Handler:           handle,
 		Backoff:           pubsub.Constant(5 * time.Minute), // When a failed job is tried again.
 		VisibilityTimeout: 5 * time.Minute,                  // When a job comes back after a crash.
-		Grace:             5 * time.Minute,                  // How long a job may run on during a shutdown.
+		Grace:             5 * time.Minute,                  // How long a shutdown waits for a job.
 		Concurrency:       1,                                // Raise it if handle is safe for concurrent use.
 	}
 }

@@ -14,9 +14,9 @@ import (
 // if the table is still too long.
 
 const (
-	// shortTable is the number of lines up to which a table is printed as it is. It leaves room for
-	// the other output of a failed test on one screen.
-	shortTable = 25
+	// shortTable is the number of lines up to which a table is printed as it is. With the other
+	// output of a failed test, that makes fewer than 40.
+	shortTable = 29
 
 	// mostRounds is how many of a message's rounds a long table shows before it sums up the rest.
 	// Three are enough to show how a backoff grows.

@@ -28,9 +28,7 @@ var indent = strings.Repeat(" ", 9+2+11+2)
 
 // String returns the events as a table, followed by the current state of the queue.
 func (l *Log) String() string {
-	l.mu.Lock()
-	events := slices.Clone(l.events)
-	l.mu.Unlock()
+	events, state := l.snapshot()
 
 	// The times of message events come from the queue's reading of the wall clock, which can differ
 	// from the log's own reading by a millisecond. The events are already in their true order, so
@@ -64,12 +62,28 @@ func (l *Log) String() string {
 		fmt.Fprintf(&b, "  … %d events are left out\n", omitted)
 	}
 	writeRows(rest)
-	state := cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
 	fmt.Fprintf(&b, "%9s  now: %s", Short(l.Elapsed()), state)
 	for _, line := range append(l.Diagnosis(), l.omissions()...) {
 		fmt.Fprintf(&b, "\n%9s  %s", "", line)
 	}
 	return b.String()
+}
+
+// snapshot returns the events and the state of the queue that they have led to. The program may
+// still be running, so snapshot tries a few times to read both without a change in between.
+func (l *Log) snapshot() (events []event, state string) {
+	for range 3 {
+		before := l.ChangeCount()
+		state = cmp.Or(string(l.queue.Explain().Reason), "a receive returns a message")
+		l.mu.Lock()
+		events = slices.Clone(l.events)
+		unchanged := l.changes == before
+		l.mu.Unlock()
+		if unchanged {
+			break
+		}
+	}
+	return events, state
 }
 
 // text returns the last column of the table, with up to limit characters of the body.
