@@ -549,7 +549,7 @@ func TestExpiryDuringTheLastBackoffIsAnError(t *testing.T) {
 	}
 }
 
-func TestLogPromisesOnlyMovesThatHappen(t *testing.T) {
+func TestWhenTheLogPromisesAMove(t *testing.T) {
 	for name, tt := range map[string]struct {
 		set   func(c *pubsub.Consumer, q, dead *memsqs.Queue)
 		moved bool
@@ -619,6 +619,33 @@ func TestLastAttemptThatAShutdownInterruptsIsLogged(t *testing.T) {
 					require.Len(t, logs.with(queueMoveLine), lines)
 				}
 				require.Len(t, bodies(dead), 1)
+			})
+		})
+	}
+}
+
+func TestLastAttemptThatHangsIsLoggedOnce(t *testing.T) {
+	for name, newConsumer := range leavingToQueue {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, dead := withDeadLetters(t, 2)
+				send(t, q, "A")
+				var logs logbook
+				c := newConsumer(q, dead)
+				c.Handler = func(_ context.Context, m memsqs.Message) error {
+					if m.ReceiveCount == 2 {
+						time.Sleep(20 * time.Minute)
+					}
+					return errThrottled
+				}
+				c.HandlerTimeout = time.Minute
+				c.Logger = logs.logger()
+				runFor(t, c, time.Hour)
+
+				require.Len(t, bodies(dead), 1)
+				lines := logs.with("the queue will make the message a dead letter")
+				require.Len(t, lines, 1)
+				require.Contains(t, lines[0], "message="+dead.Peek(1)[0].ID)
 			})
 		})
 	}

@@ -643,11 +643,16 @@ func (l *lease) lose(why error, now instant) {
 	} else if l.state == releasing && why == errExpired { // The release may or may not have taken effect.
 		back = now.add(max(l.length, l.failure.after))
 	}
+	what := "lease lost"
+	wasLast := l.retryLimits != nil && l.retryLimits.queueMoves && !l.retryLimits.expiresWithin(0, now)
+	if wasLast && l.state == handling && why == errExpired { // The policy never sees such an attempt.
+		what += " in the last attempt, so the queue will make the message a dead letter"
+	}
 	l.end(back)
 	err := fmt.Errorf("%w: %w", ErrLeaseLost, why)
 	l.cancel(err)
 	r.later(func() {
-		r.log(level, "lease lost", l.original(), "error", err)
+		r.log(level, what, l.original(), "error", err)
 		if r.LeaseLost != nil {
 			r.LeaseLost(*l.original(), err)
 		}
