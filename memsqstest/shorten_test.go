@@ -109,6 +109,32 @@ func TestLogOfAFewMessagesIsShortHoweverLongTheTestRuns(t *testing.T) {
 	}
 }
 
+func TestLongLogKeepsDifferentFailuresApart(t *testing.T) {
+	output := logOf(t, func(t testing.TB, q *memsqstest.Queue) {
+		q.Put("a")
+		for _, status := range []string{"500", "403", "429"} {
+			q.Fail(20, "DeleteMessage", errors.New("status "+status))
+		}
+		consumeFor(t, q, time.Hour, func(ctx context.Context, m memsqs.Message) { q.Delete(ctx, m.ReceiptHandle) })
+	})
+	require.Regexp(t, `(?s)status 500 \(18 times.*status 403 \(18 times.*status 429 \(18 times`, output)
+}
+
+func TestLogOfManyMessagesShowsTheFewRoundsOfOne(t *testing.T) {
+	output := logOf(t, func(t testing.TB, q *memsqstest.Queue) {
+		q.Put(strings.Fields("a b c d e f g h i slow")...)
+		consumeFor(t, q, time.Hour, func(ctx context.Context, m memsqs.Message) {
+			if m.Body == "slow" && m.ReceiveCount < 3 {
+				q.ChangeVisibility(ctx, m.ReceiptHandle, time.Second<<m.ReceiveCount)
+			} else {
+				q.Delete(ctx, m.ReceiptHandle)
+			}
+		})
+	})
+	require.Contains(t, output, `extended     ID "slow"  hidden until 6s`)
+	require.NotContains(t, output, "repeated")
+}
+
 func TestLogOfAFailingLambdaHandlerIsShort(t *testing.T) {
 	output := logOf(t, func(t testing.TB, q *memsqstest.Queue) {
 		q.Put("a", "b", "c")

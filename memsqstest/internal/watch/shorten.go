@@ -3,7 +3,6 @@ package watch
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,6 +21,10 @@ const (
 	// Three are enough to show how a backoff grows.
 	mostRounds = 3
 
+	// leastSaving is how many lines a summary must save if it cannot make the table short. A table
+	// with many messages would otherwise lose the rounds of the one message that matters.
+	leastSaving = 8
+
 	// If a table is still too long, it keeps its firstRows and its lastRows. Between them, it keeps
 	// up to middleRows of each kind of event that is not about a message, such as failures.
 	firstRows  = 30
@@ -37,7 +40,11 @@ var roundEvents = []memsqs.Event{memsqs.EventReceived, eventDuplicate, eventExte
 func sumUp(events []event) []event {
 	short := events
 	for rounds := mostRounds; rounds > 0 && countLines(short) > shortTable; rounds-- {
-		short = mergeRounds(mergeTexts(events, rounds), rounds)
+		shorter := mergeRounds(mergeTexts(events, rounds), rounds)
+		lines := countLines(shorter)
+		if lines <= shortTable || countLines(short)-lines >= leastSaving {
+			short = shorter
+		}
 	}
 	return short
 }
@@ -64,7 +71,7 @@ func mergeTexts(events []event, n int) (merged []event) {
 			merged = append(merged, e)
 			continue
 		}
-		t := topic{e.Event, withoutAmounts(e.detail)}
+		t := topic{e.Event, withoutDurations(e.detail)}
 		if len(kept[t]) < n {
 			kept[t] = append(kept[t], len(merged))
 			merged = append(merged, e)
@@ -78,16 +85,14 @@ func mergeTexts(events []event, n int) (merged []event) {
 	return merged
 }
 
-// withoutAmounts removes the durations and small numbers from a text, such as the length of a skip
-// of the clock. Unlike withoutValues, it keeps ids and quoted strings, which tell messages apart.
-func withoutAmounts(text string) string {
-	isAmount := func(word string) bool {
-		word = strings.TrimRight(word, ",:")
-		_, notDuration := time.ParseDuration(word)
-		_, notNumber := strconv.ParseInt(word, 10, 16)
-		return notDuration == nil || notNumber == nil && len(word) < shortID
+// withoutDurations removes the durations from a text, such as the length of a skip of the clock.
+// Unlike withoutValues, it keeps ids and numbers, which tell messages and errors apart.
+func withoutDurations(text string) string {
+	isDuration := func(word string) bool {
+		_, err := time.ParseDuration(strings.TrimRight(word, ",:"))
+		return err == nil
 	}
-	return strings.Join(slices.DeleteFunc(strings.Fields(text), isAmount), " ")
+	return strings.Join(slices.DeleteFunc(strings.Fields(text), isDuration), " ")
 }
 
 // mergeRounds keeps the first n events of each kind that a message has had in its rounds. It

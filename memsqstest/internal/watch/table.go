@@ -15,8 +15,6 @@ import (
 // This file formats a log as a table.
 
 const (
-	shortID = 8 // how many characters of a message's id the table shows
-
 	// These limit how many characters of a body the table shows: firstBody applies to the first row
 	// of a message, and laterBody to its later rows.
 	firstBody = 1000
@@ -97,7 +95,7 @@ func (e *event) text(limit int, fifo bool) string {
 	if e.id == "" {
 		return e.detail
 	}
-	message := fmt.Sprintf("%.*s %s", shortID, e.id, Quote(e.body, limit))
+	message := fmt.Sprintf("%.8s %s", e.id, Quote(e.body, limit))
 	if fifo {
 		message += " of group " + e.group
 	}
