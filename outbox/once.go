@@ -60,7 +60,7 @@ func (b *Box) Once(name string, handle func(ctx context.Context, tx *sql.Tx, m m
 		if e.queue == "" && e.label != "" && !b.warnedOfUnnamed.Swap(true) {
 			cure := "set Config.Name"
 			if q.Local == nil { // Without a Consumer, a name would not reach Once.
-				cure = "call Box.Once with a different name for each queue, in place of RouteOnce"
+				cure = "make sure that each has its own name in Box.Once; RouteOnce has one name for all"
 			}
 			b.opts.Logger.WarnContext(ctx, "outbox: skipped a duplicate from an unknown or unnamed queue; if several queues get the job, "+cure, "handler", name)
 		}

@@ -53,7 +53,7 @@ func TestWarningOfASkippedJobHasAdviceThatWorks(t *testing.T) {
 		cure         string
 	}{
 		"unnamed queue": {true, "set Config.Name"},
-		"no Consumer":   {false, "call Box.Once with a different name for each queue, in place of RouteOnce"},
+		"no Consumer":   {false, "make sure that each has its own name in Box.Once; RouteOnce has one name for all"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(e env) {

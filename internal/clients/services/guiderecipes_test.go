@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"math"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -284,7 +285,7 @@ func messageOf(r events.SQSMessage) memsqs.Message {
 func newLambda(routes ...pubsub.Route) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
 	var limited []pubsub.Route
 	for _, route := range routes {
-		limited = append(limited, withLimits(route, 5, 5*time.Second))
+		limited = append(limited, withLimits(route, math.MaxInt, 5*time.Second)) // The redrive policy limits the attempts.
 	}
 	return lambdaHandler(pubsub.ByKind(limited...))
 }

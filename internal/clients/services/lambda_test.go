@@ -157,6 +157,22 @@ func TestLambdaTimeoutForEachJobSparesTheRestOfTheBatch(t *testing.T) {
 	}
 }
 
+func TestLambdaLeavesTheLimitOfAttemptsToTheQueue(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		require.NoError(t, stepJob.Send(t.Context(), q, "a"))
+		route := stepJob.Route(func(_ context.Context, m memsqs.Message, _ string) error {
+			if m.ReceiveCount < 50 {
+				return errDown
+			}
+			return nil
+		})
+		go q.RunLambda(t.Context(), newLambda(route), memsqstest.LambdaOptions{ReportBatchItemFailures: true})
+		q.WaitEmpty(time.Hour)
+		assert.EqualValues(t, 1, q.Stats().Deleted)
+	})
+}
+
 func TestLambdaTakesEffectOnceInEachQueue(t *testing.T) {
 	type effect = func(context.Context, *sql.Tx, memsqs.Message, string) error
 	const jobs = 20
