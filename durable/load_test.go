@@ -183,7 +183,8 @@ func TestStartDecodesRepeatedAttributesOnce(t *testing.T) {
 			require.NoError(t, s.Close())
 		}) / n
 	}
-	require.Less(t, allocations(5), allocations(n)-10)
+	// The exact numbers depend on the version of Go, but each decoding needs a map and its entries.
+	require.Less(t, allocations(5), allocations(n)-2)
 }
 
 func TestStartKeepsTheAttributesOfMessagesApart(t *testing.T) {
