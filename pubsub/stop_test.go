@@ -125,6 +125,96 @@ func TestStoppedRunReceivesNothing(t *testing.T) {
 	})
 }
 
+// onEachBacklog runs test on several kinds of queue, each with the given number of messages. It
+// repeats the test, because the order of goroutines varies.
+func onEachBacklog(t *testing.T, messages int, test func(t *testing.T, q memsqs.AnyQueue, c *pubsub.Consumer)) {
+	for _, kind := range []string{"standard", "FIFO", "wrapped"} {
+		t.Run(kind, func(t *testing.T) {
+			for range 20 {
+				synctest.Test(t, func(t *testing.T) {
+					var q memsqs.AnyQueue = newQueue(t, memsqs.Config{})
+					if kind == "FIFO" {
+						q = newFIFOQueue(t, memsqs.Config{ContentBasedDeduplication: true})
+					}
+					for _, body := range numbered(messages) {
+						_, err := q.Send(t.Context(), memsqs.SendInput{Body: body, GroupID: body})
+						require.NoError(t, err)
+					}
+					c := &pubsub.Consumer{Queue: q}
+					if kind == "wrapped" {
+						c.Queue = wrappedReceiver{q}
+					}
+					test(t, q, c)
+				})
+			}
+		})
+	}
+}
+
+func TestNoReceiveStartsAfterAHandlerHasCancelled(t *testing.T) {
+	onEachBacklog(t, 10, func(t *testing.T, q memsqs.AnyQueue, c *pubsub.Consumer) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c.Concurrency = 1
+		c.Handler = func(context.Context, memsqs.Message) error {
+			time.Sleep(time.Minute)
+			cancel()
+			return nil
+		}
+		require.NoError(t, c.Run(ctx))
+		require.EqualValues(t, 1, q.Stats().Received)
+		require.EqualValues(t, 1, q.Stats().Deleted)
+	})
+}
+
+// The handler wrongly uses the context of Run, so each job that it gets after the deadline fails.
+func TestNoReceiveStartsAfterTheDeadline(t *testing.T) {
+	onEachBacklog(t, 50, func(t *testing.T, q memsqs.AnyQueue, c *pubsub.Consumer) {
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		c.Concurrency = 1
+		c.Handler = func(context.Context, memsqs.Message) error { return hang(ctx) }
+		require.NoError(t, c.Run(ctx))
+		require.EqualValues(t, 1, q.Stats().Received)
+	})
+}
+
+// From a FIFO queue, the second call is the first of several that would fill one receive.
+func TestNoReceiveStartsAfterAHookHasCancelled(t *testing.T) {
+	for _, last := range []int64{1, 2} {
+		t.Run(fmt.Sprint("in call ", last), func(t *testing.T) {
+			onEachBacklog(t, 30, func(t *testing.T, q memsqs.AnyQueue, c *pubsub.Consumer) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				var calls atomic.Int64
+				c.Handler = newJournal().sleeper(time.Second)
+				c.Hooks.Received = func([]memsqs.Message, time.Duration) {
+					if calls.Add(1) == last {
+						cancel()
+					}
+				}
+				require.NoError(t, c.Run(ctx))
+				require.Equal(t, last, calls.Load())
+				require.Equal(t, q.Stats().Received, q.Stats().Deleted, "the messages of the last call are handled")
+			})
+		})
+	}
+}
+
+func TestDrainReturnsTheErrorIfItsLastHandlerCancels(t *testing.T) {
+	onEachBacklog(t, 1, func(t *testing.T, q memsqs.AnyQueue, c *pubsub.Consumer) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c.Handler = func(context.Context, memsqs.Message) error {
+			time.Sleep(time.Second)
+			cancel()
+			return nil
+		}
+		require.ErrorIs(t, c.Drain(ctx), context.Canceled)
+		require.Empty(t, bodies(q))
+	})
+}
+
 func TestQueueThatRefusesCallsEndsRun(t *testing.T) {
 	t.Run("closed", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {

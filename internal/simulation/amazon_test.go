@@ -115,6 +115,9 @@ func (a *amazon) Do(r *http.Request) (*http.Response, error) {
 	operation := strings.TrimPrefix(r.Header.Get("X-Amz-Target"), "AmazonSQS.")
 	body := bodyOf(r)
 	ctx, cut := r.Context(), a.net.cutter
+	if operation == "ReceiveMessage" {
+		a.life.checkReceiveCall(attemptIDOf(body))
+	}
 	if operation == "ReceiveMessage" && a.life.beginReceive(waitOf(body)) {
 		defer a.life.endGlitch()
 		cut = a.life.glitch.cutter
@@ -171,6 +174,15 @@ func waitOf(body []byte) time.Duration {
 		return 0
 	}
 	return time.Duration(poll.WaitTimeSeconds) * time.Second
+}
+
+// attemptIDOf returns the attempt id in the body of a receive, or "".
+func attemptIDOf(body []byte) string {
+	var poll struct{ ReceiveRequestAttemptId string }
+	if json.Unmarshal(body, &poll) != nil {
+		return ""
+	}
+	return poll.ReceiveRequestAttemptId
 }
 
 // noteCut records how long a request that was cut can still take messages.

@@ -13,7 +13,7 @@
 //
 // The simulated process then runs several times. Each run, called a life, has its own Consumer
 // settings and handler behaviour. It can include pauses, changes of the redrive policy and a purge
-// during a Drain, and it ends with a shutdown or a crash.
+// during a Drain. It ends with a crash, or with a shutdown that a handler may begin; see stop_test.go.
 //
 // Everything runs in a synctest bubble. The queue's journal, the handlers, the hooks and the log all
 // add their events to one record. The checks of that record start in promises_test.go.

@@ -80,8 +80,8 @@ func (l *life) handle(ctx context.Context, msgs []memsqs.Message) error {
 	}
 	takes := pick(d, 0, d.upTo(l.length/10), d.upTo(l.length))
 	if !t.obeys {
-		sleep(l.killed, takes)
-	} else if ctx.Err() != nil || !sleep(ctx.Done(), takes) {
+		l.work(l.killed, takes)
+	} else if ctx.Err() != nil || !l.work(ctx.Done(), takes) {
 		l.record(func() { t.cause, t.ctxErr = context.Cause(ctx), ctx.Err() })
 		return ctx.Err()
 	}

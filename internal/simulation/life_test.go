@@ -27,6 +27,7 @@ type settings struct {
 	healthy       bool // no new messages, and nothing fails
 	calm          bool // no outage begins
 	crashes       bool
+	handlerStops  bool // a running handler cancels the context of Run, if there is one at the end
 	countsLag     bool
 	fullAfter     time.Duration // when the disk begins to fail, or zero
 	readsDeadline bool          // the middleware around the handler
@@ -106,6 +107,7 @@ func (w *world) drawSettings(before *settings) settings {
 	if steady {
 		w.drawSteadyTraffic(&s)
 	}
+	s.handlerStops = !s.crashes && d.oneIn(2)
 	return s
 }
 
@@ -115,6 +117,7 @@ type life struct {
 	w        *world
 	consumer *pubsub.Consumer
 	killed   chan struct{} // closed by a crash
+	stopping stopRecord
 
 	began, stopped, crashed time.Duration
 	started                 time.Duration // the runs; a slow disk can delay that
@@ -146,6 +149,7 @@ func (l *life) graceEnd() time.Duration { return l.stopped + max(0, cmp.Or(l.gra
 
 func (w *world) live(s settings) {
 	l := &life{settings: s, w: w, began: w.now(), killed: make(chan struct{}), left: make(map[*message]time.Duration)}
+	l.stopping = newStopRecord()
 	l.record(func() {
 		w.lives = append(w.lives, l)
 		w.note("life %+v", s)
@@ -185,6 +189,9 @@ func (w *world) live(s settings) {
 		synctest.Wait()
 		w.crash()
 	}
+	if s.handlerStops {
+		l.beginQuietStop()
+	}
 	l.record(func() {
 		l.stopped = w.now()
 		w.note("stop; crash: %t", s.crashes)
@@ -193,7 +200,7 @@ func (w *world) live(s settings) {
 			close(l.killed)
 		}
 	})
-	stop()
+	l.stop(stop)
 	runs.Wait()
 	senders.Wait()
 	w.closeStore()

@@ -173,7 +173,7 @@ func (n *network) connect(l *life) (pubsub.Receiver, pubsub.Sender) {
 	w := n.w
 	switch w.kind {
 	case wrapped:
-		q, dead := pubsub.Receiver(wrappedQueue{w.queue, n}), pubsub.Sender(wrappedSender{w.dead, n})
+		q, dead := pubsub.Receiver(wrappedQueue{w.queue, n, l}), pubsub.Sender(wrappedSender{w.dead, n})
 		if w.unwraps {
 			q = openReceiver{q, w.queue}
 		}
@@ -191,10 +191,12 @@ func (n *network) connect(l *life) (pubsub.Receiver, pubsub.Sender) {
 
 type wrappedQueue struct {
 	memsqs.AnyQueue
-	net *network
+	net  *network
+	life *life
 }
 
 func (q wrappedQueue) Receive(ctx context.Context, in memsqs.ReceiveInput) (msgs []memsqs.Message, err error) {
+	q.life.checkReceiveCall(in.AttemptID)
 	err = q.net.call(ctx, "Receive", func() (err error) {
 		msgs, err = q.AnyQueue.Receive(ctx, in)
 		return err

@@ -151,6 +151,7 @@ func (w *world) Write(c *memsqs.Change) error {
 	case memsqs.EventSent:
 		m.id, m.sent, m.sentIn = c.Message.ID, now, l
 	case memsqs.EventReceived:
+		l.checkTaken(m)
 		if c.Message.ReceiveCount > len(m.deliveries) { // otherwise, a receive is repeated
 			age := c.Age - c.Message.Position.Stored
 			m.deliveries = append(m.deliveries, &delivery{message: m, life: l, receives: c.Message.ReceiveCount, taken: now, expires: now + l.retention - age})
