@@ -103,6 +103,15 @@ func (o *overview) order() (column string, reversed bool) {
 	return strings.CutPrefix(cmp.Or(o.query.Get("sort"), "name"), "-")
 }
 
+// ActivityTitle returns the title of the column that counts messages. It names a period only if
+// that is true of all rows. A row with a shorter period names its own.
+func (o *overview) ActivityTitle() string {
+	if slices.ContainsFunc(o.Rows, func(r row) bool { return r.Activity.Partial() }) {
+		return "Recently"
+	}
+	return "Last 5 minutes"
+}
+
 // A heading is a column heading, with a link that sorts by the column.
 type heading struct {
 	Title, Class, Link string

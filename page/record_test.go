@@ -51,6 +51,33 @@ func TestRecorder(t *testing.T) {
 	})
 }
 
+func TestCountsNameTheTimeThatTheyCover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		early, late := newQueue(t, memsqs.Config{Name: "early"}), newQueue(t, memsqs.Config{Name: "late"})
+		h := Handler{Queues: []memsqs.AnyQueue{early, late}}
+		Record(early)
+		time.Sleep(10 * time.Minute)
+		send(t, early, memsqs.SendInput{Body: "1"})
+		send(t, late, memsqs.SendInput{Body: "1"})
+		require.Contains(t, read(t, h, "queue=early", nil), "Messages, last 5 minutes: 1 in, 0 out")
+		require.Contains(t, read(t, h, "queue=late", nil), "Messages, last 0 ms: 0 in, 0 out")
+
+		time.Sleep(80 * time.Second)
+		send(t, late, memsqs.SendInput{Body: "2"})
+		require.Contains(t, read(t, h, "queue=late", nil), "Messages, last 1 min 20 s: 1 in, 0 out")
+		require.Contains(t, serve(h, "queue=late", nil).Body.String(), `aria-label="Messages in the last 1 min 20 s"`)
+		overview := read(t, h, "", nil)
+		require.NotContains(t, overview, "Last 5 minutes")
+		require.Regexp(t, `early .* 1 in 0 out 0 .* late .* 1 in 0 out last 1 min 20 s`, overview)
+
+		time.Sleep(220 * time.Second)
+		require.Contains(t, read(t, h, "queue=late", nil), "Messages, last 5 minutes: 1 in, 0 out")
+		overview = read(t, h, "", nil)
+		require.Contains(t, overview, "Last 5 minutes")
+		require.NotContains(t, overview, "out last")
+	})
+}
+
 // New queues take their shares from the older ones, which keep their latest events.
 func TestRecordWithin(t *testing.T) {
 	record := RecordWithin(100 * eventSize)

@@ -65,8 +65,11 @@ func (s *service) handler() http.Handler {
 		return text, errors.Join(err1, err2)
 	})
 	if jobs, ok := s.jobs.(memsqs.AnyQueue); ok {
+		failed := s.failed.(memsqs.AnyQueue)
+		page.Record(jobs) // Otherwise the dashboard's history would begin at the first visit.
+		page.Record(failed)
 		mux.Handle("/queues/", page.Handler{
-			Queues:   []memsqs.AnyQueue{jobs, s.failed.(memsqs.AnyQueue)},
+			Queues:   []memsqs.AnyQueue{jobs, failed},
 			Outboxes: map[string]page.Outbox{"shop": s.box},
 		})
 	}

@@ -68,6 +68,8 @@ func TestFailedJob(t *testing.T) {
 			require.Equal(t, "2 waiting, 0 in flight, 0 failed", p.request("GET", "/", ""))
 			p.runFor(time.Minute)
 			require.Equal(t, "0 waiting, 0 in flight, 1 failed", p.request("GET", "/", ""))
+			require.Contains(t, p.request("GET", "/queues/?queue=jobs", ""), "last 1 min: 2 in, 2 out")
+			require.Contains(t, p.request("GET", "/queues/?queue=jobs-failed", ""), "last 1 min: 1 in, 0 out")
 			require.Equal(t, "1 moved back", p.request("POST", "/retry", ""))
 			require.Equal(t, "1 waiting, 0 in flight, 0 failed", p.request("GET", "/", ""))
 		})
