@@ -138,3 +138,68 @@ func TestStructWithTwoQueuesIsInProcess(t *testing.T) {
 		require.Equal(t, "throttled", reason(t, dead))
 	})
 }
+
+// A mock embeds a nil AnyQueue, and has only the methods that a Consumer calls.
+type mock struct {
+	memsqs.AnyQueue
+	queue  *memsqs.Queue
+	config memsqs.Config
+}
+
+func newMock(t *testing.T) *mock { return &mock{queue: newQueue(t, memsqs.Config{})} }
+
+func (*mock) FIFO() bool              { return false }
+func (*mock) Err() error              { return nil }
+func (m *mock) Config() memsqs.Config { return m.config }
+
+func (m *mock) Send(ctx context.Context, in memsqs.SendInput) (memsqs.SendResult, error) {
+	return m.queue.Send(ctx, in)
+}
+
+func (m *mock) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
+	return m.queue.Receive(ctx, in)
+}
+
+func (m *mock) DeleteBatch(ctx context.Context, handles []string) error {
+	return m.queue.DeleteBatch(ctx, handles)
+}
+
+func (m *mock) ChangeVisibilityBatch(ctx context.Context, changes []memsqs.VisibilityChange) error {
+	return m.queue.ChangeVisibilityBatch(ctx, changes)
+}
+
+func TestConsumerRunsOnAMockThatEmbedsANilQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := newMock(t), newJournal()
+		send(t, q, "a")
+		runFor(t, &pubsub.Consumer{Queue: q, Backoff: pubsub.Constant(time.Second), Handler: j.failing(1, errThrottled)}, time.Minute)
+		require.Equal(t, []string{"0 begins a", "1 begins a"}, j.lines)
+		require.Empty(t, bodies(q.queue))
+	})
+}
+
+func TestMockThatEmbedsANilQueueGetsDeadLetters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source, plain := newMock(t), newQueue(t, memsqs.Config{})
+		for q, inner := range map[pubsub.Receiver]*memsqs.Queue{source: source.queue, plain: plain} {
+			dead := newMock(t)
+			send(t, inner, "a")
+			runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: dead, MaxReceiveCount: 2, Handler: failWith(errThrottled)}, time.Minute)
+			require.Empty(t, bodies(inner), "%T", q)
+			require.Equal(t, "throttled", reason(t, dead.queue), "%T", q)
+		}
+	})
+}
+
+// After the queue's own limit, a dead letter belongs in the queue's own dead-letter queue. The
+// Consumer's gets it only if it is a wrapper of that queue.
+func TestTwoMocksAreTwoDeadLetterQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, own, chosen := newMock(t), newMock(t), newMock(t)
+		q.config = memsqs.Config{DeadLetterQueue: own, MaxReceiveCount: 2}
+		send(t, q, "a")
+		runFor(t, &pubsub.Consumer{Queue: q, DeadLetterQueue: chosen, Handler: failWith(errThrottled)}, time.Minute)
+		require.Equal(t, []string{"a"}, bodies(own.queue))
+		require.Empty(t, bodies(chosen.queue))
+	})
+}

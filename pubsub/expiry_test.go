@@ -186,33 +186,3 @@ func TestJobWithForeverIsRetriedAfterTenYears(t *testing.T) {
 		require.Zero(t, dead.Stats().Messages)
 	})
 }
-
-// A mock embeds a nil queue to implement memsqs.AnyQueue, and has only the methods that a run needs.
-type mock struct {
-	memsqs.AnyQueue
-	queue *memsqs.Queue
-}
-
-func (mock) FIFO() bool            { return false }
-func (mock) Err() error            { return nil }
-func (mock) Config() memsqs.Config { return memsqs.Config{Name: "mock"} }
-
-func (m mock) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
-	return m.queue.Receive(ctx, in)
-}
-
-func (m mock) DeleteBatch(ctx context.Context, receiptHandles []string) error {
-	return m.queue.DeleteBatch(ctx, receiptHandles)
-}
-
-func TestConsumerRunsOnAMockThatEmbedsANilQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, memsqs.Config{})
-		send(t, q, "a")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		c := &pubsub.Consumer{Queue: mock{queue: q}, Handler: newJournal().sleeper(0)}
-		require.NoError(t, c.Run(ctx))
-		require.EqualValues(t, 1, q.Stats().Deleted)
-	})
-}
