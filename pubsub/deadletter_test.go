@@ -650,3 +650,45 @@ func TestLastAttemptThatHangsIsLoggedOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestEarlierAttemptThatHangsIsNoDeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 3)
+		send(t, q, "a")
+		var logs logbook
+		c := &pubsub.Consumer{Queue: q, HandlerTimeout: time.Minute, Logger: logs.logger()}
+		c.Handler = func(_ context.Context, m memsqs.Message) error {
+			if m.ReceiveCount == 1 {
+				time.Sleep(2 * time.Minute)
+			}
+			return nil
+		}
+		runFor(t, c, time.Hour)
+
+		require.Empty(t, bodies(dead))
+		require.Len(t, logs.with("lease lost"), 1)
+		require.Empty(t, logs.with("a dead letter"))
+	})
+}
+
+// An unchangeable queue fails every change of a visibility timeout.
+type unchangeable struct{ pubsub.Receiver }
+
+func (q unchangeable) Unwrap() pubsub.Receiver { return q.Receiver }
+
+func (unchangeable) ChangeVisibilityBatch(context.Context, []memsqs.VisibilityChange) error {
+	return errors.New("access denied")
+}
+
+func TestLastAttemptWhoseReleaseFailsIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 2)
+		send(t, q, "a")
+		var logs logbook
+		c := &pubsub.Consumer{Queue: unchangeable{newRedriving(q, denying(dead))}, Handler: failWith(errThrottled), Logger: logs.logger()}
+		runFor(t, c, time.Hour)
+
+		require.Len(t, bodies(dead), 1)
+		require.Len(t, logs.with("a dead letter"), 1)
+	})
+}

@@ -273,3 +273,32 @@ func TestRedrivenMessageIsTooYoungForEndlessRetries(t *testing.T) {
 		require.Empty(t, logs.with(endlessRetries))
 	})
 }
+
+// Five attempts have four waits between them, so this table looks right.
+func TestBackoffThatPanicsAfterTheLastAttemptLeavesADeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, dead := withDeadLetters(t, 5)
+		send(t, q, "a")
+		waits := []time.Duration{time.Second, time.Minute, time.Minute, time.Hour}
+		var logs logbook
+		c := &pubsub.Consumer{Queue: q, Handler: failWith(errThrottled), Logger: logs.logger()}
+		c.Backoff = func(failures int) time.Duration { return waits[failures-1] }
+		require.NoError(t, c.Drain(t.Context()))
+
+		require.Equal(t, "throttled", reason(t, dead))
+		lines := logs.with(`level=ERROR msg="pubsub: Backoff panicked`)
+		require.Len(t, lines, 1)
+		require.Contains(t, lines[0], "index out of range [4]")
+		require.Contains(t, lines[0], "policy_test.go", "the stack shows the function")
+	})
+}
+
+func TestMessageWaitsFiveMinutesIfBackoffPanics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := newQueue(t, memsqs.Config{}), newJournal()
+		send(t, q, "a")
+		c := &pubsub.Consumer{Queue: q, Handler: j.failing(2, errThrottled), Backoff: func(int) time.Duration { panic("no") }}
+		require.NoError(t, c.Drain(t.Context()))
+		require.Equal(t, []string{"0 begins a", "300 begins a", "600 begins a"}, j.lines)
+	})
+}

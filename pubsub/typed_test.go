@@ -71,7 +71,7 @@ func TestByKindGivesUpOnlyBodiesThatDoNotParse(t *testing.T) {
 	handler := pubsub.ByKind(pubsub.Kind[int]("count").Route(accept), twice, twice, pubsub.Route{})
 	for kind, want := range map[pubsub.Kind[string]]struct{ receives, reason string }{
 		"count": {"1", "cannot read the body as int"},
-		"newer": {"3", `unknown kind "newer"`},
+		"newer": {"3", `unknown kind "newer"; give ByKind a route for it, in every Consumer of this queue`},
 		"twice": {"3", "has 2 routes"},
 		"":      {"3", `no attribute "kind"`},
 	} {

@@ -15,10 +15,12 @@ const (
 	leastInterval = 10 * time.Microsecond
 )
 
+func lacksUnit(d, least time.Duration) bool { return 0 < d && d < least }
+
 // unitAdvice returns the advice to add a unit, for a log line or an error. The result is empty
 // unless 0 < d < least.
 func unitAdvice(d, least time.Duration) string {
-	if d <= 0 || d >= least {
+	if !lacksUnit(d, least) {
 		return ""
 	}
 	return fmt.Sprintf("; add a unit, as in %d*time.Second", d)
@@ -52,7 +54,7 @@ func (w *warnings) firstUnitWarning(name string) bool {
 
 // warnOfUnits warns of durations in c that are valid, but so short that they probably lack a unit.
 func (c *Consumer) warnOfUnits(ctx context.Context) {
-	r := &reporter{ctx: context.WithoutCancel(ctx), logger: c.Logger, queue: Describe(c.Queue)}
+	r := c.newReporter(ctx)
 	c.warned.warnOfUnit(r, "HandlerTimeout", c.HandlerTimeout, leastTimeout)
 	c.warned.warnOfUnit(r, "Grace", c.Grace, leastTimeout)
 	c.warned.warnOfUnit(r, "WaitTime", c.WaitTime, leastTimeout)

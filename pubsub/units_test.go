@@ -41,6 +41,19 @@ func TestDurationWithoutAUnitGetsOneWarning(t *testing.T) {
 	}
 }
 
+func TestPauseWithoutAUnitGetsOneWarning(t *testing.T) {
+	for d, want := range map[time.Duration]int{60: 1, 3600: 1, -1: 0, 0: 0, time.Millisecond: 0, time.Minute: 0} {
+		t.Run(d.String(), func(t *testing.T) {
+			var logs logbook
+			c := &pubsub.Consumer{Logger: logs.logger()} // It needs no Queue yet.
+			c.Pause(d)
+			c.Pause(d)
+			require.Len(t, logs.lines, want)
+			require.Len(t, logs.with(`level=WARN msg="pubsub: the time of Pause is only `+d.String()+"; add a unit"), want)
+		})
+	}
+}
+
 func TestShortDurationsWithAUnitGetNoWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, logs := newQueue(t, memsqs.Config{}), new(logbook)
