@@ -211,3 +211,18 @@ func TestLogShowsWhereLambdaHasPanicked(t *testing.T) {
 		require.NoError(t, <-ended)
 	})
 }
+
+func TestOnlyTheRowOfASendHasTheTenantAndTheAttributeNames(t *testing.T) {
+	value := memsqs.Attribute{DataType: "String", StringValue: "secret"}
+	output := failure(t, func(t testing.TB) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.PutMessage(memsqs.Message{Body: "a", GroupID: "acme", Attributes: map[string]memsqs.Attribute{"size": value, "colour": value}})
+		q.Put("b")
+		receive(t, q)
+		t.Error()
+	})
+	require.Regexp(t, `sent +\w+ "a" of group acme with attributes colour, size\n`, output)
+	require.Regexp(t, `sent +\w+ "b"\n`, output)
+	require.Regexp(t, `received +\w+ "a"  receive 1`, output)
+	require.NotContains(t, output, "secret")
+}
