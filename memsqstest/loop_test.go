@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -84,6 +85,21 @@ func TestBusyLoops(t *testing.T) {
 			require.Contains(t, warning, tt.warning)
 		}))
 	}
+}
+
+func TestLoopThatSendsNewBodiesIsSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		output := failure(t, func(t testing.TB) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Fail(-1, "SendMessage", memsqstest.Code("ServiceUnavailable"))
+			client, start := memsqstest.HTTPClient(t, q), time.Now()
+			for i := 0; i < 3000 && time.Since(start) == 0; i++ {
+				get(t.Context(), client, "http://localhost/queue?Action=SendMessage&MessageBody="+strconv.Itoa(i))
+			}
+			q.CheckWarnings()
+		})
+		require.Contains(t, output, "calls SendMessage in a loop without a pause")
+	})
 }
 
 func TestSlowedLoopIsNotLate(t *testing.T) {

@@ -2,6 +2,7 @@ package memsqstest_test
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,65 +118,111 @@ func TestCheckWarningsPasses(t *testing.T) {
 	})
 }
 
-func TestWatchOnAnEndpointReportsOnlyItsOwnFlood(t *testing.T) {
-	const badEntry = "&DeleteMessageBatchRequestEntry.1.Id=a&DeleteMessageBatchRequestEntry.1.ReceiptHandle=bad"
-	for name, tt := range map[string]struct {
-		action       string
-		beforeWatch  bool
-		warnsOfCalls bool
-	}{
-		"short polls":                 {action: "ReceiveMessage&QueueUrl=mine", warnsOfCalls: true},
-		"refused deletes":             {action: "DeleteMessage&QueueUrl=mine&ReceiptHandle=bad", warnsOfCalls: true},
-		"invalid receives":            {action: "ReceiveMessage&QueueUrl=mine&WaitTimeSeconds=21", warnsOfCalls: true},
-		"before Watch":                {action: "ReceiveMessage&QueueUrl=mine", beforeWatch: true},
-		"neighbour's short polls":     {action: "ReceiveMessage&QueueUrl=neighbour"},
-		"neighbour's invalid batch":   {action: "DeleteMessageBatch&QueueUrl=neighbour"},
-		"neighbour's invalid entry":   {action: "DeleteMessageBatch&QueueUrl=neighbour" + badEntry},
-		"neighbour's removed queue":   {action: "ReceiveMessage&QueueUrl=removed"},
-		"neighbour's refused Publish": {action: "Publish&Message=a&TopicArn=arn:aws:sns:us-east-1:000000000000:none"},
+// onEndpoint returns a queue called "q" of a new endpoint, and a function that sends it requests.
+func onEndpoint(t testing.TB) (*memsqstest.Queue, request) {
+	e := memsqstest.Serve(t, memsqstest.ServeOptions{LikeContainer: true})
+	return e.NewQueue(memsqs.Config{Name: "q"}), requestsTo(t, &http.Client{Transport: e.Server}, e.QueueURL("q"))
+}
+
+// untilWarning repeats turn until q fails r. A busy machine can be too slow for a flood at first.
+func untilWarning(t *testing.T, q *memsqstest.Queue, r *recorder, turn func()) {
+	for start := time.Now(); !r.failed; q.CheckWarnings() {
+		require.Less(t, time.Since(start), time.Minute, "no warning")
+		for range 1000 {
+			turn()
+		}
+	}
+}
+
+const floodWarning = "the program makes 200 fruitless calls within a second; "
+
+func TestFloodAfterWatchIsOnlyPrinted(t *testing.T) {
+	host, test := &recorder{TB: t}, &recorder{TB: t}
+	q, call := onEndpoint(host)
+	watched := memsqstest.Watch(test, q)
+	untilWarning(t, q, host, func() { call("DeleteMessage&ReceiptHandle=bad") })
+	watched.CheckWarnings()
+	test.cleanUp()
+	host.cleanUp()
+	require.False(t, test.failed, test.output.String())
+	require.Contains(t, host.output.String(), "warning: "+floodWarning)
+}
+
+func TestFloodCountsEachMessageSeparately(t *testing.T) {
+	// Each call makes no progress, and is about the message with the given receipt handle.
+	for name, fruitless := range map[string]func(q *memsqstest.Queue, call request, handle string){
+		"heartbeat": func(q *memsqstest.Queue, _ request, handle string) {
+			q.ChangeVisibility(t.Context(), handle, time.Hour)
+		},
+		"heartbeat in a batch": func(q *memsqstest.Queue, _ request, handle string) {
+			q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{{ReceiptHandle: handle, Timeout: time.Hour}})
+		},
+		"heartbeat in a request": func(_ *memsqstest.Queue, call request, handle string) {
+			call("ChangeMessageVisibility&VisibilityTimeout=3600&ReceiptHandle=" + handle)
+		},
+		"refused send": func(q *memsqstest.Queue, _ request, handle string) {
+			q.Send(t.Context(), memsqs.SendInput{Body: handle + "\x00"})
+		},
+		"refused batch": func(q *memsqstest.Queue, _ request, handle string) {
+			q.SendBatch(t.Context(), []memsqs.SendInput{{Body: handle + "\x00"}})
+		},
+		"send that the server refuses": func(_ *memsqstest.Queue, call request, handle string) {
+			call("SendMessage&DelaySeconds=901&MessageBody=" + handle)
+		},
+		"change that the server refuses": func(_ *memsqstest.Queue, call request, handle string) {
+			call("ChangeMessageVisibility&ReceiptHandle=" + handle)
+		},
+		"refused Publish": func(_ *memsqstest.Queue, call request, handle string) {
+			call("Publish" + newsTopic + "&Message=" + handle)
+		},
+		"refused PublishBatch": func(_ *memsqstest.Queue, call request, handle string) {
+			const entry = "&PublishBatchRequestEntries.member.1."
+			call("PublishBatch" + newsTopic + entry + "Id=a" + entry + "Message=" + handle)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			host := &recorder{TB: t} // the test of the endpoint, which its own queues fail
-			defer host.cleanUp()
 			test := &recorder{TB: t}
 			defer test.cleanUp()
-			e := memsqstest.Serve(host, memsqstest.ServeOptions{LikeContainer: true})
-			mine := e.NewQueue(memsqs.Config{Name: "mine"})
-			neighbour := e.NewQueue(memsqs.Config{Name: "neighbour"})
-			call := requestsTo(t, &http.Client{Transport: e.Server}, "http://localhost")
-
-			// A busy machine can be too slow for a flood, so go on until the queue has seen one.
-			flood := func(q *memsqstest.Queue, r *recorder) {
-				for start := time.Now(); !r.failed; q.CheckWarnings() {
-					require.Less(t, time.Since(start), time.Minute, "no warning")
-					for range 1000 {
-						call(tt.action)
-					}
-				}
+			q, call := onEndpoint(test)
+			var handles []string
+			for range 30 {
+				q.Put("a")
+				m, err := q.Receive(t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(time.Hour)})
+				require.NoError(t, err)
+				handles = append(handles, m[0].ReceiptHandle)
 			}
-			if tt.beforeWatch {
-				flood(mine, host)
+			for _, handle := range slices.Repeat(handles, 20) {
+				fruitless(q, call, handle)
 			}
-			watched := memsqstest.Watch(test, mine)
-			if tt.warnsOfCalls {
-				flood(watched, test)
-				require.Regexp(t, `^the program makes 200 fruitless calls within a second; .*\n$`, test.output.String())
-				return
-			}
-			flood(neighbour, host)
-			watched.CheckWarnings()
+			q.CheckWarnings()
 			require.False(t, test.failed, test.output.String())
+
+			untilWarning(t, q, test, func() { fruitless(q, call, handles[0]) })
+			require.Contains(t, test.output.String(), floodWarning)
 		})
 	}
 }
 
-func TestWatchCountsEachMethodCallOnce(t *testing.T) {
-	e := memsqstest.Serve(t, memsqstest.ServeOptions{LikeContainer: true})
-	q := memsqstest.Watch(t, e.NewQueue(memsqs.Config{}))
-	for range 199 {
-		require.Error(t, q.Delete(t.Context(), "bad"))
+func TestFloodCountsTheRetriesOfEachMessageSeparately(t *testing.T) {
+	test := &recorder{TB: t}
+	defer test.cleanUp()
+	q, _ := onEndpoint(test)
+	q.Put(slices.Repeat([]string{"a"}, 30)...)
+	retry := func() {
+		m, err := q.Receive(t.Context(), memsqs.ReceiveInput{})
+		require.NoError(t, err)
+		require.NoError(t, q.ChangeVisibility(t.Context(), m[0].ReceiptHandle, 0))
+	}
+	for range 30 * 50 {
+		retry()
 	}
 	q.CheckWarnings()
+	require.False(t, test.failed, test.output.String())
+
+	require.NoError(t, q.Purge(t.Context()))
+	q.Put("poison")
+	untilWarning(t, q, test, retry)
+	require.Contains(t, test.output.String(), "come back again and again")
 }
 
 func TestFloodIsNoWarningWithoutAnEndpoint(t *testing.T) {
