@@ -45,6 +45,7 @@ func TestErrorCodes(t *testing.T) {
 		// Servers other than Amazon's can send the codes of either protocol.
 		{code: "QueueDoesNotExist", want: awssqs.ErrQueueNotFound},
 		{code: "MissingRequiredParameterException", want: memsqs.ErrMissingParameter},
+		{code: "EmptyValue", want: memsqs.ErrMissingParameter},
 		{code: "InvalidParameterValueException", want: memsqs.ErrInvalidParameterValue},
 		{code: "AWS.SimpleQueueService.MessageNotInflight", want: memsqs.ErrMessageGone},
 		{code: "EmptyBatchRequest", want: memsqs.ErrBatchEmpty},
