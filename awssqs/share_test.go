@@ -141,25 +141,31 @@ func TestConcurrentPublishesShareRequests(t *testing.T) {
 }
 
 func TestSharedRequestGivesEachCallerItsOwnError(t *testing.T) {
-	for want, bad := range map[error]memsqs.SendInput{
-		memsqs.ErrInvalidMessageContents: {Body: "\x00", GroupID: "g"},
-		memsqs.ErrMissingParameter:       {Body: "fails the whole batch"},
+	for name, tt := range map[string]struct {
+		bad  memsqs.SendInput
+		want error
+	}{
+		"a bad character fails its entry":     {memsqs.SendInput{Body: "\x00", GroupID: "g"}, memsqs.ErrInvalidMessageContents},
+		"no group fails the whole batch":      {memsqs.SendInput{Body: "a"}, memsqs.ErrMissingParameter},
+		"an empty body fails the whole batch": {memsqs.SendInput{GroupID: "g"}, memsqs.ErrMissingParameter},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			inner := newFIFOQueue(t, memsqs.Config{ContentBasedDeduplication: true})
-			q, _ := behindLink(t, inner)
-			occupy(t, q)
-			concurrently(10, func(i int) {
-				in, is := memsqs.SendInput{Body: fmt.Sprint(i), GroupID: "g"}, error(nil)
-				if i == 3 {
-					in, is = bad, want
-				}
-				in.Shareable = true
-				_, err := q.Send(t.Context(), in)
-				assert.ErrorIs(t, err, is)
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				inner := newFIFOQueue(t, memsqs.Config{ContentBasedDeduplication: true})
+				q, _ := behindLink(t, inner)
+				occupy(t, q)
+				concurrently(10, func(i int) {
+					in, is := memsqs.SendInput{Body: fmt.Sprint(i), GroupID: "g"}, error(nil)
+					if i == 3 {
+						in, is = tt.bad, tt.want
+					}
+					in.Shareable = true
+					_, err := q.Send(t.Context(), in)
+					assert.ErrorIs(t, err, is)
+				})
+				require.Equal(t, 9, inner.Stats().Messages)
+				require.Zero(t, inner.Stats().Deduplicated)
 			})
-			require.Equal(t, 9, inner.Stats().Messages)
-			require.Zero(t, inner.Stats().Deduplicated)
 		})
 	}
 }

@@ -108,6 +108,17 @@ func TestCallsOfRequests(t *testing.T) {
 	}
 }
 
+func TestEntryWithAnEmptyBodyIsAMissingParameter(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	call := requestsTo(t, memsqstest.HTTPClient(t, q), "http://localhost/queue")
+	require.Contains(t, call("SendMessageBatch&SendMessageBatchRequestEntry.1.Id=a"), "<Code>EmptyValue</Code>")
+	var batch *memsqs.BatchError
+	require.ErrorAs(t, q.Calls()[0].Err, &batch)
+	for _, want := range []error{memsqs.ErrMissingParameter, memsqstest.Code("MissingParameter"), memsqstest.Code("EmptyValue")} {
+		require.ErrorIs(t, batch.Failed[0], want)
+	}
+}
+
 func TestCallIsListedWhenItStarts(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})

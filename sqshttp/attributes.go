@@ -1,7 +1,9 @@
 package sqshttp
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -64,7 +66,7 @@ func (c *call) setQueueAttributes(in *setAttributesInput) (any, error) {
 		return nil, err
 	}
 	if len(in.Attributes) == 0 {
-		return nil, missing("Attributes")
+		return nil, missing("Attribute.Name")
 	}
 	return nil, c.changeAttributes(q, in.Attributes)
 }
@@ -121,7 +123,8 @@ func (c *call) compareAttributes(q *queue, values map[string]string) error {
 	}
 	wanted := c.attributes(q, &cfg, others)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if now[name] != wanted[name] {
+		same := now[name] == wanted[name] || name == "Policy" && withoutLabels(now[name]) == withoutLabels(wanted[name])
+		if !same {
 			return queueNameExists.errorf("A queue already exists with the same name and a different value for attribute %s", name)
 		}
 	}
@@ -161,8 +164,10 @@ func (c *call) attributes(q *queue, cfg *memsqs.Config, others map[string]string
 		}{c.arn(dead.Config().Name), cfg.MaxReceiveCount}))
 	}
 	maps.Copy(a, others)
+	const reusePeriod = "KmsDataKeyReusePeriodSeconds" // rule 18.3
+	a[reusePeriod] = cmp.Or(a[reusePeriod], "300")
 	if a["KmsMasterKeyId"] == "" {
-		delete(a, "KmsDataKeyReusePeriodSeconds") // rule 18.14
+		delete(a, reusePeriod)
 	}
 	return a
 }
@@ -295,10 +300,11 @@ func (s *Server) redrivePolicy(source string, fifo bool, value string) (deadLett
 	if value == "" {
 		return nil, 0, nil
 	}
-	name, maxReceiveCount, err := parseRedrivePolicy(value)
+	arn, maxReceiveCount, err := parseRedrivePolicy(value)
 	if err != nil {
 		return nil, 0, err
 	}
+	name := nameInARN(arn)
 	target := s.find(name)
 	switch {
 	case target == nil:
@@ -306,7 +312,8 @@ func (s *Server) redrivePolicy(source string, fifo bool, value string) (deadLett
 	case target.FIFO() != fifo:
 		return nil, 0, invalidValue("RedrivePolicy", value, "Dead-letter queue must be same type of queue as the source..")
 	case !target.allowsDeadLettersOf(source):
-		return nil, 0, invalidValue("RedrivePolicy", value, "The redrive allow policy of the dead-letter queue does not allow this source queue.")
+		shown := fmt.Sprintf("RedrivePolicy(maxReceiveCount=%d, deadLetterTargetArn=%s)", maxReceiveCount, arn)
+		return nil, 0, invalidValue("RedrivePolicy", shown, "The value for the dead-letter queue's RedriveAllowPolicy attribute prevents you from completing this request.")
 	}
 	// Remember the name, so that Server.connect looks for the source queues if the dead-letter
 	// queue is deleted and created again.
@@ -314,7 +321,7 @@ func (s *Server) redrivePolicy(source string, fifo bool, value string) (deadLett
 	return target.AnyQueue, maxReceiveCount, nil
 }
 
-func parseRedrivePolicy(value string) (deadLetterQueue string, maxReceiveCount int, err error) {
+func parseRedrivePolicy(value string) (arn string, maxReceiveCount int, err error) {
 	var policy *struct {
 		DeadLetterTargetArn string
 		MaxReceiveCount     json.RawMessage // clients send a number, with or without quotes
@@ -324,19 +331,19 @@ func parseRedrivePolicy(value string) (deadLetterQueue string, maxReceiveCount i
 	}
 	count := strings.Trim(string(policy.MaxReceiveCount), `"`)
 	maxReceiveCount, err = strconv.Atoi(count)
-	deadLetterQueue = nameInARN(policy.DeadLetterTargetArn)
+	arn = policy.DeadLetterTargetArn
 	problem := ""
 	switch {
 	case count == "":
 		problem = "Redrive policy does not contain mandatory attribute: maxReceiveCount."
-	case policy.DeadLetterTargetArn == "":
+	case arn == "":
 		problem = "Redrive policy does not contain mandatory attribute: deadLetterTargetArn."
 	case err != nil || maxReceiveCount < 1 || maxReceiveCount > 1000:
 		problem = "Invalid value for maxReceiveCount: " + count + ", valid values are from 1 to 1000 both inclusive."
-	case deadLetterQueue == "":
+	case nameInARN(arn) == "":
 		problem = "Invalid value for deadLetterTargetArn."
 	default:
-		return deadLetterQueue, maxReceiveCount, nil
+		return arn, maxReceiveCount, nil
 	}
 	return "", 0, invalidValue("RedrivePolicy", value, problem)
 }
@@ -352,13 +359,23 @@ func parseRedriveAllowPolicy(value string) (policy *redriveAllowPolicy, err erro
 	if err := json.Unmarshal([]byte(value), &policy); err != nil || policy == nil {
 		return nil, invalidAttributeValue.errorf("Invalid value for the parameter RedriveAllowPolicy. Reason: Redrive allow policy is not a valid JSON map.")
 	}
+	const refusal = "Amazon SQS can't create the redrive allow policy"
+	byQueue := policy.RedrivePermission == "byQueue"
+	problem := ""
 	switch n := len(policy.SourceQueueArns); {
-	case policy.RedrivePermission == "byQueue" && 1 <= n && n <= 10:
-	case (policy.RedrivePermission == "allowAll" || policy.RedrivePermission == "denyAll") && n == 0:
+	case !byQueue && policy.RedrivePermission != "allowAll" && policy.RedrivePermission != "denyAll":
+		return nil, invalidAttributeValue.errorf("Invalid value for the parameter RedriveAllowPolicy. Reason: " + refusal + ", as it’s in an unsupported format. " +
+			"redrivePermission must be allowAll, denyAll, or byQueue with 1 to 10 sourceQueueArns.")
+	case !byQueue && n > 0:
+		problem = "To specify one or more source queue ARNs, you must set redrivePermission to byQueue."
+	case byQueue && n == 0:
+		problem = "When you specify the byQueue permission type, you must also specify one or more sourceQueueArns values."
+	case n > 10:
+		problem = "The maximum number of source queue ARNs you can specify is 10."
 	default:
-		return nil, invalidValue("RedriveAllowPolicy", value, "redrivePermission must be allowAll, denyAll, or byQueue with 1 to 10 sourceQueueArns.")
+		return policy, nil
 	}
-	return policy, nil
+	return nil, invalidValue("RedriveAllowPolicy", value, refusal+". "+problem)
 }
 
 // allowsDeadLettersOf reports whether the queue named source may use q as its dead-letter queue.

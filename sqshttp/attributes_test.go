@@ -112,7 +112,7 @@ func TestRefusedAttributes(t *testing.T) {
 	s := newServer(t, Options{})
 	mustCall[any](t, s, "CreateQueue", in{"QueueName": "closed", "Attributes": in{"RedriveAllowPolicy": `{"redrivePermission":"denyAll"}`}})
 	calls := map[string]refused{
-		"none": {"SetQueueAttributes", in{"QueueUrl": "q"}, "MissingParameter", "The request must contain the parameter Attributes."},
+		"none": {"SetQueueAttributes", in{"QueueUrl": "q"}, "MissingParameter", "The request must contain the parameter Attribute.Name."},
 	}
 	for _, c := range []struct{ queue, name, value, code, text string }{
 		{"q", "Foobar", "1", "InvalidAttributeName", "Unknown Attribute Foobar."}, // rule 18.8
@@ -141,12 +141,18 @@ func TestRefusedAttributes(t *testing.T) {
 		{"q", "RedrivePolicy", `{"deadLetterTargetArn":"q","maxReceiveCount":1}`, "InvalidParameterValue", "Invalid value for deadLetterTargetArn."},
 		{"q", "RedrivePolicy", redrivePolicy("none", "1"), "InvalidParameterValue", "Dead letter target does not exist."},                             // rule 15.10
 		{"q", "RedrivePolicy", redrivePolicy("q.fifo", "1"), "InvalidParameterValue", "Dead-letter queue must be same type of queue as the source.."}, // rule 15.9
-		{"q", "RedrivePolicy", redrivePolicy("closed", "1"), "InvalidParameterValue", "does not allow this source queue."},                            // rule 15.13
+		{"q", "RedrivePolicy", redrivePolicy("closed", "1"), "InvalidParameterValue", "Value RedrivePolicy(maxReceiveCount=1, deadLetterTargetArn=" + arn("closed") + // rule 15.13
+			") for parameter RedrivePolicy is invalid. Reason: The value for the dead-letter queue's RedriveAllowPolicy attribute prevents you from completing this request."},
 
 		{"q", "RedriveAllowPolicy", `x`, "InvalidAttributeValue", "Redrive allow policy is not a valid JSON map."},
-		{"q", "RedriveAllowPolicy", `{"redrivePermission":"some"}`, "InvalidParameterValue", "redrivePermission must be"},
-		{"q", "RedriveAllowPolicy", `{"redrivePermission":"byQueue"}`, "InvalidParameterValue", "redrivePermission must be"},
-		{"q", "RedriveAllowPolicy", `{"redrivePermission":"allowAll","sourceQueueArns":["` + arn("q") + `"]}`, "InvalidParameterValue", "redrivePermission must be"},
+		{"q", "RedriveAllowPolicy", `{"redrivePermission":"some"}`, "InvalidAttributeValue",
+			"Reason: Amazon SQS can't create the redrive allow policy, as it’s in an unsupported format. redrivePermission must be"},
+		{"q", "RedriveAllowPolicy", `{"redrivePermission":"byQueue"}`, "InvalidParameterValue",
+			"Reason: Amazon SQS can't create the redrive allow policy. When you specify the byQueue permission type, you must also specify one or more sourceQueueArns values."},
+		{"q", "RedriveAllowPolicy", `{"redrivePermission":"byQueue","sourceQueueArns":[` + strings.Repeat(`"a",`, 10) + `"a"]}`, "InvalidParameterValue",
+			"The maximum number of source queue ARNs you can specify is 10."},
+		{"q", "RedriveAllowPolicy", `{"redrivePermission":"allowAll","sourceQueueArns":["` + arn("q") + `"]}`, "InvalidParameterValue",
+			"To specify one or more source queue ARNs, you must set redrivePermission to byQueue."},
 	} {
 		attributes := in{"DelaySeconds": "1", "VisibilityTimeout": "1", c.name: c.value}
 		name := c.queue + " " + c.name + " " + c.value
@@ -203,6 +209,7 @@ func TestEncryption(t *testing.T) {
 		set  in
 		want map[string]string
 	}{
+		{in{"KmsMasterKeyId": "key"}, map[string]string{"KmsMasterKeyId": "key", "KmsDataKeyReusePeriodSeconds": "300", "SqsManagedSseEnabled": "false"}}, // rule 18.3
 		{in{"KmsMasterKeyId": "key", "KmsDataKeyReusePeriodSeconds": "600"}, map[string]string{"KmsMasterKeyId": "key", "KmsDataKeyReusePeriodSeconds": "600", "SqsManagedSseEnabled": "false"}},
 		{in{"KmsMasterKeyId": "", "KmsDataKeyReusePeriodSeconds": "300"}, map[string]string{"SqsManagedSseEnabled": "false"}},
 		{in{"KmsMasterKeyId": "", "SqsManagedSseEnabled": "True"}, map[string]string{"SqsManagedSseEnabled": "true"}},

@@ -3,6 +3,7 @@ package sqshttp
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -58,17 +59,29 @@ func (c *call) decodeJSON(in any) error {
 		return serialization.errorf("The body of the request is not valid: a binary value is not base64.")
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		got, _, _ := strings.Cut(e.Value, " ")
-		want := map[reflect.Kind]string{reflect.Int: "an Integer", reflect.String: "a String", reflect.Slice: "a List"}[e.Type.Kind()]
-		if want == "" {
-			want = "a Structure"
-		}
-		return serialization.errorf("%s_VALUE can not be converted to %s", strings.ToUpper(got), want) // rule 23.8
+		return wrongType(e)
 	}
 	if err != nil {
 		return serialization.errorf("The body of the request is not valid: %v.", err)
 	}
 	return nil
+}
+
+// wrongType returns the error for a JSON value of the wrong type (rule 23.8). The texts of SQS
+// follow no pattern, and are known for only a few pairs of types.
+func wrongType(e *json.UnmarshalTypeError) *apiError {
+	got, _, _ := strings.Cut(e.Value, " ")
+	kind := e.Type.Kind()
+	switch {
+	case got == "number" && kind == reflect.String:
+		return serialization.errorf("NUMBER_VALUE cannot be converted to String")
+	case got == "object" && kind == reflect.String:
+		return serialization.errorf("Start of structure or map found where not expected")
+	case got == "number" && kind == reflect.Slice:
+		return serialization.errorf("Unexpected field type")
+	}
+	want := map[reflect.Kind]string{reflect.Int: "an Integer", reflect.String: "a String", reflect.Slice: "a List"}[kind]
+	return serialization.errorf("%s_VALUE can not be converted to %s", strings.ToUpper(got), cmp.Or(want, "a Structure"))
 }
 
 // The pattern escapes matches three things in JSON text: an escaped surrogate pair, an escaped

@@ -42,10 +42,11 @@ func TestJSONRefusesMalformedBodies(t *testing.T) {
 		`[]`:                      "ARRAY_VALUE can not be converted to a Structure",
 		`{"DelaySeconds":"1"}`:    "STRING_VALUE can not be converted to an Integer",
 		`{"DelaySeconds":1.5}`:    "NUMBER_VALUE can not be converted to an Integer",
-		`{"MessageBody":1}`:       "NUMBER_VALUE can not be converted to a String",
+		`{"MessageBody":1}`:       "NUMBER_VALUE cannot be converted to String",
+		`{"MessageBody":{}}`:      "Start of structure or map found where not expected",
 		`{"MessageAttributes":1}`: "NUMBER_VALUE can not be converted to a Structure",
 		`{"MessageAttributes":{"a":{"BinaryValue":"?"}}}`: "a binary value is not base64",
-		`{"MessageAttributes":{"a":{"BinaryValue":1}}}`:   "NUMBER_VALUE can not be converted to a List",
+		`{"MessageAttributes":{"a":{"BinaryValue":1}}}`:   "Unexpected field type",
 		`{"DelaySeconds":true}`:                           "BOOL_VALUE can not be converted to an Integer",
 		`{"DelaySeconds":1e99}`:                           "NUMBER_VALUE can not be converted to an Integer",
 	} {

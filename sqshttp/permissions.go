@@ -39,6 +39,23 @@ func (p *policy) find(label string) int {
 	})
 }
 
+// withoutLabels returns a policy without the Sid of its statements, for a comparison (rule 19.3).
+// If value is not a policy, withoutLabels returns it unchanged.
+func withoutLabels(value string) string {
+	p, ok := parsePolicy(value)
+	if !ok {
+		return value
+	}
+	for i, text := range p.Statement {
+		var members map[string]json.RawMessage
+		if json.Unmarshal(text, &members) == nil {
+			delete(members, "Sid")
+			p.Statement[i] = toJSON(members)
+		}
+	}
+	return string(toJSON(p))
+}
+
 type addPermissionInput struct {
 	QueueUrl      string
 	Label         string
@@ -72,7 +89,7 @@ func (c *call) addPermission(in *addPermissionInput) (any, error) {
 	case n == 0:
 		return nil, missing("Actions")
 	case n > 7:
-		return nil, overLimit.errorf("%d Actions were found, maximum allowed is 7.", n)
+		return nil, overLimit.errorf("%d Actions were found, maximum allowed is 7. ", n)
 	case p.find(in.Label) >= 0:
 		return nil, invalidValue("Label", in.Label, "Already exists.")
 	}
@@ -83,6 +100,9 @@ func (c *call) addPermission(in *addPermissionInput) (any, error) {
 		if !slices.Contains(sharedActions, action) {
 			return nil, invalidValue("ActionName", "SQS:"+action, "Please refer to the appropriate WSDL for a list of valid actions.")
 		}
+	}
+	if n := len(p.Statement) + 1; n > 20 { // rule 22.3
+		return nil, overLimit.errorf("%d Statements were found, maximum allowed is 20. ", n)
 	}
 
 	type statement struct {
@@ -128,10 +148,13 @@ func (c *call) removePermission(in *removePermissionInput) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, _ := parsePolicy(q.attributes["Policy"])
+	p, hasPolicy := parsePolicy(q.attributes["Policy"])
+	if !hasPolicy {
+		return nil, invalidValue("Label", in.Label, "can't find label.")
+	}
 	i := p.find(in.Label)
 	if i < 0 {
-		return nil, invalidValue("Label", in.Label, "can't find label.")
+		return nil, invalidValue("Label", in.Label, "can't find label on existing policy.")
 	}
 	p.Statement = slices.Delete(p.Statement, i, i+1)
 	value := ""

@@ -1,6 +1,7 @@
 package sqshttp
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,20 +25,40 @@ func TestPermissions(t *testing.T) {
 
 	requireRefused(t, s, map[string]refused{
 		"same label":     {"AddPermission", add("one", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Value one for parameter Label is invalid. Reason: Already exists."},
-		"unknown label":  {"RemovePermission", remove("x"), "InvalidParameterValue", "Value x for parameter Label is invalid. Reason: can't find label."},
+		"unknown label":  {"RemovePermission", remove("x"), "InvalidParameterValue", "Value x for parameter Label is invalid. Reason: can't find label on existing policy."},
 		"bad label":      {"AddPermission", add("a b", []string{"1"}, []string{"*"}), "InvalidParameterValue", "Can only include alphanumeric"},
 		"owner's action": {"AddPermission", add("x", []string{"1"}, []string{"*", "DeleteQueue"}), "InvalidParameterValue", "Value SQS:DeleteQueue for parameter ActionName is invalid. Reason: Only the queue owner"},
 		"unknown action": {"AddPermission", add("x", []string{"1"}, []string{"Fly"}), "InvalidParameterValue", "list of valid actions"},
 		"no label":       {"AddPermission", add("", []string{"1"}, []string{"*"}), "MissingParameter", "The request must contain the parameter Label."},
 		"no account":     {"AddPermission", add("x", nil, []string{"*"}), "MissingParameter", "The request must contain the parameter AWSAccountIds."},
 		"no action":      {"AddPermission", add("x", []string{"1"}, nil), "MissingParameter", "The request must contain the parameter Actions."},
-		"eight actions":  {"AddPermission", add("x", []string{"1"}, strings.Split("********", "")), "OverLimit", "8 Actions were found, maximum allowed is 7."}, // rule 22.3
+		"eight actions":  {"AddPermission", add("x", []string{"1"}, strings.Split("********", "")), "OverLimit", "8 Actions were found, maximum allowed is 7. "}, // rule 22.3
 	})
 
 	mustCall[any](t, s, "RemovePermission", remove("one"))
 	require.Equal(t, head+two+"]}", policy())
 	mustCall[any](t, s, "RemovePermission", remove("two"))
 	require.Empty(t, policy())
+	_, text := refusal(t, s, "RemovePermission", remove("two"))
+	require.Equal(t, "Value two for parameter Label is invalid. Reason: can't find label.", text)
+}
+
+// Only AddPermission counts the statements, so a stored policy with more of them still opens (rule
+// 22.3).
+func TestTwentyPermissionsAtMost(t *testing.T) {
+	s := newServer(t, Options{})
+	add := func(label int) in {
+		return in{"QueueUrl": "q", "Label": strconv.Itoa(label), "AWSAccountIds": []string{"1"}, "Actions": []string{"*"}}
+	}
+	for label := range 20 {
+		mustCall[any](t, s, "AddPermission", add(label))
+	}
+	requireRefused(t, s, map[string]refused{"21st": {"AddPermission", add(20), "OverLimit", "21 Statements were found, maximum allowed is 20. "}})
+	mustCall[any](t, s, "RemovePermission", in{"QueueUrl": "q", "Label": "0"})
+	mustCall[any](t, s, "AddPermission", add(20))
+
+	setAttributes(t, s, "q", in{"Policy": `{"Statement":[` + strings.Repeat("{},", 30) + `{"Sid":"last"}]}`})
+	mustCall[any](t, s, "RemovePermission", in{"QueueUrl": "q", "Label": "last"})
 }
 
 // AddPermission and RemovePermission leave the other statements of a policy as they are.

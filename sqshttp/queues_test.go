@@ -16,7 +16,7 @@ func TestCreateQueueRefuses(t *testing.T) {
 		return in{"QueueName": name, "Attributes": attributes, "tags": tags}
 	}
 	const badName = "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length"
-	const badFIFOName = "The name of a FIFO queue can only include"
+	const badFIFOName = "The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length."
 	manyTags := in{}
 	for i := range 51 {
 		manyTags[fmt.Sprint(i)] = ""
@@ -32,7 +32,7 @@ func TestCreateQueueRefuses(t *testing.T) {
 		"only a suffix":           {"CreateQueue", create(".fifo", fifo, nil), "InvalidParameterValue", badFIFOName},
 		"81 with the suffix":      {"CreateQueue", create(strings.Repeat("n", 76)+".fifo", fifo, nil), "InvalidParameterValue", badFIFOName},
 		"51 tags":                 {"CreateQueue", create("new", nil, manyTags), "InvalidParameterValue", "Too many tags added for queue new."}, // rule 21.2
-		"reserved tag":            {"CreateQueue", create("new", nil, in{"AWS:x": ""}), "InvalidParameterValue", "reserved"},
+		"reserved tag":            {"CreateQueue", create("new", nil, in{"AWS:x": ""}), "InvalidParameterValue", "Caller is an end user and not allowed to mutate system tags. Tag keys that begin with aws: are reserved."},
 		"bad attribute":           {"CreateQueue", create("new", in{"DelaySeconds": "901"}, nil), "InvalidAttributeValue", "DelaySeconds"},
 		"no name to find":         {"GetQueueUrl", in{}, "InvalidParameterValue", "Must specify a queue name."}, // rule 19.9
 		"name of another case":    {"GetQueueUrl", in{"QueueName": "Q"}, "AWS.SimpleQueueService.NonExistentQueue", "The specified queue does not exist."},
@@ -46,6 +46,23 @@ func TestCreateQueueTakesLongNames(t *testing.T) {
 		mustCall[any](t, s, "CreateQueue", in{"QueueName": name})
 	}
 	mustCall[any](t, s, "CreateQueue", in{"QueueName": strings.Repeat("n", 75) + ".fifo", "Attributes": in{"FifoQueue": "True"}})
+}
+
+// The labels of a policy's statements do not count, and do not change (rule 19.3).
+func TestCreateQueueIgnoresTheSidOfAPolicy(t *testing.T) {
+	s := newServer(t, Options{})
+	create := func(queue, policy string) in { return in{"QueueName": queue, "Attributes": in{"Policy": policy}} }
+	const policy = `{"Statement":[{"Sid":"old","Action":"sqs:SendMessage"}]}`
+	mustCall[any](t, s, "CreateQueue", create("new", policy))
+	mustCall[any](t, s, "CreateQueue", create("new", strings.Replace(policy, "old", "other", 1)))
+	require.Equal(t, policy, attributesOf(t, s, "new")["Policy"])
+
+	const text = "a different value for attribute Policy"
+	requireRefused(t, s, map[string]refused{
+		"other action":         {"CreateQueue", create("new", strings.Replace(policy, "Send", "Delete", 1)), "QueueAlreadyExists", text},
+		"no policy":            {"CreateQueue", create("new", ""), "QueueAlreadyExists", text},
+		"queue without policy": {"CreateQueue", create("q", "{}"), "QueueAlreadyExists", text},
+	})
 }
 
 // CreateQueue returns an existing queue if the given attributes have their current values (rule
@@ -201,10 +218,16 @@ func TestListQueues(t *testing.T) {
 
 	const badMaximum = "Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and 1000."
 	requireRefused(t, s, map[string]refused{
-		"no results":   {"ListQueues", in{"MaxResults": 0}, "InvalidParameterValue", badMaximum},
-		"1001 results": {"ListDeadLetterSourceQueues", in{"QueueUrl": "a", "MaxResults": 1001}, "InvalidParameterValue", badMaximum},
-		"bad token":    {"ListQueues", in{"NextToken": "!"}, "InvalidParameterValue", "Invalid or expired next token."},
+		"no results":     {"ListQueues", in{"MaxResults": 0}, "InvalidParameterValue", badMaximum},
+		"1001 results":   {"ListDeadLetterSourceQueues", in{"QueueUrl": "a", "MaxResults": 1001}, "InvalidParameterValue", badMaximum},
+		"bad token":      {"ListQueues", in{"NextToken": "!"}, "InvalidParameterValue", "Invalid or expired next token."},
+		"invented token": {"ListQueues", in{"NextToken": "this-is-valid-base64"}, "InvalidParameterValue", "Invalid or expired next token."},
 	})
+
+	mustCall[any](t, s, "CreateQueue", in{"QueueName": "a.fifo", "Attributes": in{"FifoQueue": "true"}})
+	_, next = list(in{"MaxResults": 2})
+	names, _ = list(in{"MaxResults": 1, "NextToken": next})
+	require.Equal(t, []string{"aa"}, names, "the token after a FIFO queue is valid")
 }
 
 func TestListDeadLetterSourceQueues(t *testing.T) {
@@ -220,27 +243,4 @@ func TestListDeadLetterSourceQueues(t *testing.T) {
 	mustCall[any](t, s, "CreateQueue", in{"QueueName": "b", "Attributes": in{"RedrivePolicy": redrivePolicy("a", "1")}})
 	setAttributes(t, s, "q", in{"RedrivePolicy": redrivePolicy("q", "1")}) // rule 15.12
 	require.Equal(t, []string{"a", "q"}, list())
-}
-
-// Tags with the same key are replaced, and keys that a queue does not have are ignored (rule 21.1).
-func TestTags(t *testing.T) {
-	s := newServer(t, Options{})
-	list := func() map[string]string { return mustCall[tags](t, s, "ListQueueTags", in{"QueueUrl": "tagged"}).Tags }
-	mustCall[any](t, s, "CreateQueue", in{"QueueName": "tagged", "tags": in{"Team": "a", "empty": ""}})
-	mustCall[any](t, s, "CreateQueue", in{"QueueName": "tagged", "tags": in{"ignored": "x"}})
-	mustCall[any](t, s, "TagQueue", in{"QueueUrl": "tagged", "Tags": in{"Team": "b", "team": "c"}})
-	mustCall[any](t, s, "UntagQueue", in{"QueueUrl": "tagged", "TagKeys": []string{"TEAM", "none"}})
-	require.Equal(t, map[string]string{"Team": "b", "team": "c", "empty": ""}, list())
-
-	requireRefused(t, s, map[string]refused{ // rule 21.2
-		"no tags":     {"TagQueue", in{"QueueUrl": "tagged"}, "MissingParameter", "The request must contain the parameter Tags."},
-		"no keys":     {"UntagQueue", in{"QueueUrl": "tagged"}, "InvalidParameterValue", "Tag keys must be between 1 and 128 characters in length."},
-		"empty key":   {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{"": "v"}}, "InvalidParameterValue", "between 1 and 128 characters"},
-		"long key":    {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{strings.Repeat("ü", 129): "v"}}, "InvalidParameterValue", "between 1 and 128 characters"},
-		"long value":  {"TagQueue", in{"QueueUrl": "tagged", "Tags": in{"k": strings.Repeat("ü", 257)}}, "InvalidParameterValue", "up to 256"},
-		"no such one": {"TagQueue", in{"QueueUrl": "none", "Tags": in{"k": "v"}}, "AWS.SimpleQueueService.NonExistentQueue", "does not exist"},
-	})
-
-	mustCall[any](t, s, "UntagQueue", in{"QueueUrl": "tagged", "TagKeys": []string{"Team", "team", "empty"}})
-	require.Empty(t, list())
 }

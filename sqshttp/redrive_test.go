@@ -164,15 +164,15 @@ func TestMoveTasksRefuse(t *testing.T) {
 		"not a dead-letter queue": {"StartMessageMoveTask", in{"SourceArn": arn("q")}, "InvalidParameterValue", "Source queue must be configured as a Dead Letter Queue."}, // rule 16.1
 		"unknown destination":     {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "DestinationArn": arn("none")}, "ResourceNotFoundException", "The resource that you specified for the DestinationArn parameter doesn't exist."},
 		"same destination":        {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "DestinationArn": arn("dead")}, "InvalidParameterValue", "Source queue arn and destination queue arn cannot be the same."},
-		"destination of FIFO":     {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "DestinationArn": arn("q.fifo")}, "InvalidParameterValue", "must be of the same type."},
-		"rate of 0":               {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "MaxNumberOfMessagesPerSecond": 0}, "InvalidParameterValue", "You must enter a number that's between 1 and 500."}, // rule 16.8
-		"rate of 501":             {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "MaxNumberOfMessagesPerSecond": 501}, "InvalidParameterValue", "You must enter a number that's between 1 and 500."},
+		"destination of FIFO":     {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "DestinationArn": arn("q.fifo")}, "InvalidParameterValue", "The source queue and destination queue must be of the same queue type."},
+		"rate of 0":               {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "MaxNumberOfMessagesPerSecond": 0}, "InvalidParameterValue", "Value for parameter MaxNumberOfMessagesPerSecond is invalid. Reason: You must enter a number that's between 1 and 500."}, // rule 16.8
+		"rate of 501":             {"StartMessageMoveTask", in{"SourceArn": arn("dead"), "MaxNumberOfMessagesPerSecond": 501}, "InvalidParameterValue", "Value for parameter MaxNumberOfMessagesPerSecond is invalid. Reason: You must enter a number that's between 1 and 500."},
 		"no handle":               {"CancelMessageMoveTask", in{}, "MissingParameter", "The request must contain the parameter TaskHandle."},
 		"handle not in base64":    {"CancelMessageMoveTask", in{"TaskHandle": "{}"}, "InvalidParameterValue", badTaskText},
 		"handle without a queue":  {"CancelMessageMoveTask", handle(`{"taskId":"x"}`), "InvalidParameterValue", badTaskText},
 		"handle of no queue":      {"CancelMessageMoveTask", handle(`{"taskId":"x","sourceArn":"` + arn("none") + `"}`), "ResourceNotFoundException", noSource},
 		"unknown handle":          {"CancelMessageMoveTask", handle(`{"taskId":"x","sourceArn":"` + arn("dead") + `"}`), "ResourceNotFoundException", "Task does not exist."},
-		"eleven results":          {"ListMessageMoveTasks", in{"SourceArn": arn("dead"), "MaxResults": 11}, "InvalidParameterValue", "You must enter a number that's between 1 and 10."},
+		"eleven results":          {"ListMessageMoveTasks", in{"SourceArn": arn("dead"), "MaxResults": 11}, "InvalidParameterValue", "Value for parameter MaxResults is invalid. Reason: You must enter a number that's between 1 and 10."},
 	}
 	for _, operation := range []string{"StartMessageMoveTask", "ListMessageMoveTasks"} {
 		calls[operation+" without a source"] = refused{operation, in{}, "MissingParameter", "The request must contain the parameter SourceArn."}

@@ -37,10 +37,11 @@ type Options struct {
 	// cannot deliver.
 	Logger *slog.Logger
 
-	// Relaxed lifts three restrictions of AWS:
+	// Relaxed lifts four restrictions of AWS:
 	//
 	//   - Clients can purge a queue at any time, not only once a minute.
 	//   - Clients can reuse the name of a deleted queue at once.
+	//   - CreateQueue accepts another value for a tag of an existing queue, and keeps the old tags.
 	//   - The Subscribe operation of SNS accepts a queue's URL in place of its ARN.
 	Relaxed bool
 
@@ -166,7 +167,7 @@ func (s *Server) Add(q memsqs.AnyQueue) error {
 		return refuse(name, "the queue is closed")
 	}
 	if err := checkName(name, q.FIFO()); err != nil {
-		return refuse(name, err.message)
+		return refuse(name, strings.TrimSuffix(err.message, "."))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

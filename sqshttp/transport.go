@@ -73,5 +73,9 @@ func (c *call) record(out any, refused *apiError) {
 // isInvalid reports whether an error code means that the input is invalid, regardless of the
 // server's state.
 func isInvalid(code string) bool {
-	return strings.HasPrefix(code, "Invalid") || strings.Contains(code, "Batch") || code == missingParameter.code || code == serialization.code
+	switch code {
+	case emptyValue.code, missingParameter.code, serialization.code:
+		return true
+	}
+	return strings.HasPrefix(code, "Invalid") || strings.Contains(code, "Batch")
 }

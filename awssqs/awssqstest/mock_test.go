@@ -61,7 +61,7 @@ func TestTakeReturnsWhatAClientGets(t *testing.T) {
 func TestErrorOnDemandMeansTheSameBothWays(t *testing.T) {
 	failures := []error{&types.QueueDoesNotExist{}, &types.KmsAccessDenied{}, &types.RequestThrottled{}, &types.OverLimit{}, memsqstest.LostAnswer}
 	for code := range strings.FieldsSeq(`AccessDenied AccessDeniedException AWS.SimpleQueueService.NonExistentQueue BatchRequestTooLong
-		EmptyBatchRequest ExpiredToken InternalError InternalFailure InvalidAddress InvalidMessageContents InvalidParameterValue
+		EmptyBatchRequest EmptyValue ExpiredToken InternalError InternalFailure InvalidAddress InvalidMessageContents InvalidParameterValue
 		KmsDisabled KmsThrottled MessageNotInflight MissingParameter OverLimit PurgeQueueInProgress QueueDoesNotExist
 		ReceiptHandleIsInvalid RequestExpired RequestThrottled RequestTimeout ServiceUnavailable SlowDown ThrottlingException
 		TooManyEntriesInBatchRequest TooManyRequestsException UnsupportedOperation Unheard`) {

@@ -33,6 +33,23 @@ warning   queue b keeps attributes from FILE that are not in the configuration: 
 AWS CLI`)
 }
 
+func TestDefaultsOfAKMSKeyCauseNoWarning(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "queues.db")
+	startWith := func(settings string) (output string) {
+		c := start(t, "-data", file, "-config", writeConfig(t, `{"q": {`+settings+`}}`))
+		c.stop()
+		require.Zero(t, <-c.status)
+		return c.output
+	}
+	const key = `"KmsMasterKeyId": "key"`
+	for range 3 {
+		require.NotContains(t, startWith(key), "warning")
+	}
+	require.Contains(t, startWith(""), "configuration: KmsMasterKeyId=key, SqsManagedSseEnabled=false\n")
+	startWith(key + `, "KmsDataKeyReusePeriodSeconds": 600`)
+	require.Contains(t, startWith(key), "configuration: KmsDataKeyReusePeriodSeconds=600\n")
+}
+
 func TestCommandsForPowerShell(t *testing.T) {
 	var out strings.Builder
 	c := config{region: "eu-west-3", manualClock: true, verifyFile: "keys.json"}

@@ -90,7 +90,8 @@ func blame(err error) error {
 		case word == "SSE":
 			return at(err, "SqsManagedSseEnabled")
 		case word == "alphanumeric":
-			return at(fmt.Errorf(`%w, as in "orders" or "jobs.fifo"`, err), "FifoQueue")
+			text = refusal(strings.TrimSuffix(string(text), "."))
+			return at(fmt.Errorf(`%w, as in "orders" or "jobs.fifo"`, text), "FifoQueue")
 		}
 	}
 	return err
@@ -150,6 +151,9 @@ func keptAttributes(server *sqshttp.Server, q *node) ([]string, error) {
 		return nil, err
 	}
 	have, err := callSQS(server, "GetQueueAttributes", in)
+	if have["KmsDataKeyReusePeriodSeconds"] == "300" { // the default, which only a queue with a KMS key shows
+		delete(have, "KmsDataKeyReusePeriodSeconds")
+	}
 	var kept []string
 	for _, name := range in.AttributeNames {
 		if have[name] != want[name] {

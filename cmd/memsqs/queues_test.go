@@ -41,6 +41,7 @@ func TestBadConfigurationFiles(t *testing.T) {
 		"{\n\"a\": 1}":                        `:2: queue "a" must be an object`,
 		"{\n\"a\": {}, \"a\": {}}":            `:2: queue "a" is there twice`,
 		`{"a b": {}}`:                         `:1: queue "a b": Can only include alphanumeric characters`,
+		`{"a": {"FifoQueue": true}}`:          `:1: queue "a": The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length, as in`,
 		`{"a": {"VisibilityTimeout": 43201}}`: `:1: queue "a": Invalid value for the parameter VisibilityTimeout.` + "\nVisibilityTimeout must be 0 to 43200",
 		`{"a": {"RedrivePolicy": {"deadLetterTargetArn": "none", "maxReceiveCount": 1}}}`: `:1: queue "a": Value`,
 	} {

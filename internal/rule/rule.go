@@ -141,7 +141,7 @@ func (q Queue) Message(m *Message) *Broken {
 	}
 	if bad := describeDisallowed(m.Body); bad != "" {
 		detail := "Body contains " + bad + "; to send binary data, encode it in base64 or put it into a Binary attribute"
-		return &Broken{Contents, detail, detail}
+		return &Broken{Contents, detail, invalidCharacter(m.Body) + detail}
 	}
 	if bad := describeDisallowed(m.TraceHeader); bad != "" {
 		return &Broken{Detail: "TraceHeader contains " + bad}
@@ -244,4 +244,15 @@ func describeDisallowed(s string) string {
 		return fmt.Sprintf("the byte 0x%02x at %d; it must be valid UTF-8", s[i], i)
 	}
 	return fmt.Sprintf("%U at %d; it can contain U+0009, U+000A, U+000D, U+0020 to U+D7FF, U+E000 to U+FFFD and U+10000 to U+10FFFF", r, i)
+}
+
+// invalidCharacter returns the sentence with which SQS refuses the first forbidden character of a
+// body, and a space. It returns "" for invalid UTF-8, because that text is not known.
+func invalidCharacter(body string) string {
+	r, _ := utf8.DecodeRuneInString(body[text.IndexDisallowed(body):])
+	if r == utf8.RuneError {
+		return ""
+	}
+	return fmt.Sprintf("Invalid binary character '#x%X' was found in the message body, the set of allowed characters is "+
+		"#x9 | #xA | #xD | [#x20-#xD7FF] | [#xE000-#xFFFD] | [#x10000-#x10FFFF]. ", r)
 }

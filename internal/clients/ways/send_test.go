@@ -78,6 +78,46 @@ func TestTopicDeadLettersOnlyBadMessages(t *testing.T) {
 	})
 }
 
+// withEmptyBody returns four messages of three groups. The second has no body, and the fourth is in
+// its group.
+func withEmptyBody() []memsqs.SendInput {
+	return []memsqs.SendInput{{Body: "a", GroupID: "1"}, {GroupID: "2"}, {Body: "b", GroupID: "3"}, {Body: "behind", GroupID: "2"}}
+}
+
+// Through the SDK, an empty body has a code of its own, or fails a whole FIFO batch (rules 11.5, 11.12).
+func TestPublisherFailsOnlyTheMessageWithAnEmptyBody(t *testing.T) {
+	onEachWay(t, func(t *testing.T, e *env) {
+		q := e.create(memsqs.Config{Name: "jobs"})
+		p, began := pubsub.Publisher{Queue: e.sender(q), Backoff: pubsub.Constant(time.Hour)}, time.Now()
+		_, err := p.PublishAll(t.Context(), withEmptyBody())
+		var batch *memsqs.BatchError
+		require.ErrorAs(t, err, &batch)
+		require.ErrorIs(t, batch.Failed[1], memsqs.ErrMissingParameter)
+		require.Less(t, time.Since(began), time.Hour, "the error is not tried again")
+		if e.fifo {
+			require.ErrorIs(t, batch.Failed[3], pubsub.ErrHeldBack)
+			require.Len(t, batch.Failed, 2)
+			require.Equal(t, []string{"a", "b"}, bodies(q))
+		} else {
+			require.Len(t, batch.Failed, 1)
+			require.Equal(t, []string{"a", "b", "behind"}, bodies(q))
+		}
+	})
+}
+
+func TestTopicFailsOnlyTheMessageWithAnEmptyBody(t *testing.T) {
+	onEachWay(t, func(t *testing.T, e *env) {
+		q, dead := e.create(memsqs.Config{Name: "jobs"}), e.create(memsqs.Config{Name: "dead"})
+		topic := pubsub.Topic{Subscriptions: []pubsub.Subscription{{Queue: e.sender(q), DeadLetter: e.sender(dead)}}}
+		var batch *memsqs.BatchError
+		require.ErrorAs(t, topic.PublishAll(t.Context(), withEmptyBody()), &batch)
+		require.Len(t, batch.Failed, 1)
+		require.ErrorIs(t, batch.Failed[1], memsqs.ErrMissingParameter)
+		require.Equal(t, []string{"a", "b", "behind"}, bodies(q))
+		require.Empty(t, bodies(dead))
+	})
+}
+
 // relay sends messages through an outbox that runs for ten seconds, with another context.
 func relay(ctx context.Context, t *testing.T, q pubsub.Sender, bodies ...string) outbox.Stats {
 	db, err := sql.Open("sqlite", ":memory:")
