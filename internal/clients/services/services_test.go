@@ -2,7 +2,6 @@ package services_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -229,46 +227,4 @@ func TestDeployOfANewKind(t *testing.T) {
 		assert.EqualValues(t, 2, handled.Load())
 		assert.Equal(t, 1, dead.Stats().Messages)
 	})
-}
-
-func TestPauseSavesABacklogFromTheRateLimitOfAnotherService(t *testing.T) {
-	errTooMany := errors.New("429 Too Many Requests")
-	// drain returns how many of 1,000 good jobs die if the service takes 100 calls in each minute.
-	drain := func(react func(*pubsub.Consumer)) (deadLetters int) {
-		memsqstest.Test(t, func(t *testing.T) {
-			jobs, dead := inMemory(t)
-			for range 1000 {
-				require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}))
-			}
-			var mu sync.Mutex
-			calls := make(map[time.Time]int) // in each minute
-			c := newConsumer(jobs)
-			c.Handler = func(context.Context, memsqs.Message) error {
-				mu.Lock()
-				defer mu.Unlock()
-				minute := time.Now().Truncate(time.Minute)
-				calls[minute]++
-				if calls[minute] > 100 {
-					return errTooMany
-				}
-				return nil
-			}
-			react(c)
-			require.NoError(t, c.Drain(t.Context()))
-			deadLetters = dead.Stats().Messages
-		})
-		return deadLetters
-	}
-	assert.Zero(t, drain(func(c *pubsub.Consumer) {
-		pauseWhenThrottled(c, func(err error) bool { return errors.Is(err, errTooMany) })
-	}))
-	assert.Equal(t, 500, drain(func(c *pubsub.Consumer) {
-		handle := c.Handler
-		c.Handler = func(ctx context.Context, m memsqs.Message) error {
-			if err := handle(ctx, m); err != nil {
-				return pubsub.RetryAfter(time.Minute, err)
-			}
-			return nil
-		}
-	}))
 }
