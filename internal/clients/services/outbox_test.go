@@ -3,6 +3,7 @@ package services_test
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"log"
 	"path/filepath"
 	"strings"
@@ -165,4 +166,71 @@ func TestSecondCommandSendsThroughTheOutbox(t *testing.T) {
 		time.Sleep(time.Minute) // the PollInterval
 		assert.Equal(t, "ann@example.com", memsqstest.RequireJob(t, jobs, mailJob).To)
 	})
+}
+
+func TestLaterJobsOvertakeAFIFOJobThatIsSnoozedInTheOutbox(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		db := openDatabase(t, filepath.Join(t.TempDir(), "app.db"))
+		jobs := newFIFOQueue(t)
+		box, _ := runBox(t, db, jobs)
+		for _, text := range []string{"first", "second"} {
+			require.NoError(t, mailJob.Send(t.Context(), box.Sender(db, "jobs"), Mail{Text: text}, pubsub.WithGroup("ann")))
+		}
+		ready := time.Now().Add(time.Hour)
+		var done []string
+		c := newConsumer(jobs)
+		c.Handler = pubsub.ByKind(mailJob.Route(func(ctx context.Context, _ memsqs.Message, m Mail) error {
+			if m.Text == "first" && time.Now().Before(ready) {
+				return mailJob.Send(ctx, box.SenderAt(db, "jobs", ready, ""), m, pubsub.WithGroup("ann"))
+			}
+			done = append(done, m.Text)
+			return nil
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+		defer cancel()
+		require.NoError(t, c.Run(ctx))
+		assert.Equal(t, []string{"second", "first"}, done)
+	})
+}
+
+func TestRepeatedSnoozeInsideRouteOnce(t *testing.T) {
+	for name, tt := range map[string]struct {
+		inTransaction bool
+		effects       int
+	}{
+		"in the handler's transaction": {true, 1},
+		"straight to the queue":        {false, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				db := openDatabase(t, filepath.Join(t.TempDir(), "app.db"))
+				jobs, _ := inMemory(t)
+				box, _ := runBox(t, db, jobs)
+				require.NoError(t, mailJob.Send(t.Context(), box.Sender(db, "jobs"), Mail{}))
+				c := newConsumer(jobs)
+				c.Handler = pubsub.ByKind(outbox.RouteOnce(box, mailJob, func(ctx context.Context, tx *sql.Tx, m memsqs.Message, mail Mail) error {
+					snoozed := Mail{Text: "snoozed"}
+					if mail == snoozed {
+						_, err := tx.ExecContext(ctx, `INSERT INTO users (address) VALUES ('ann')`)
+						return err
+					}
+					if tt.inTransaction {
+						assert.NoError(t, mailJob.Send(ctx, box.SenderAt(tx, "jobs", time.Now().Add(time.Minute), ""), snoozed))
+					} else {
+						assert.NoError(t, mailJob.Send(ctx, jobs, snoozed, pubsub.WithDelay(time.Minute)))
+					}
+					if m.ReceiveCount == 1 {
+						return errors.New("the process dies before the commit")
+					}
+					return nil
+				}))
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				require.NoError(t, c.Run(ctx))
+				var effects int
+				require.NoError(t, db.QueryRow(`SELECT count(*) FROM users`).Scan(&effects))
+				assert.Equal(t, tt.effects, effects)
+			})
+		})
+	}
 }
