@@ -25,7 +25,7 @@ func throughSDK(t *testing.T, fifo bool, outages ...outage) (memsqs.AnyQueue, *p
 	w.net = &network{w: w, retries: true, outages: outages}
 	w.dead, w.queue = w.newQueue(memsqs.Config{Name: "dead"}), w.newQueue(memsqs.Config{Name: "jobs"})
 	t.Cleanup(func() { time.Sleep(longestPoll + time.Second) })
-	q, _ := w.net.connect(&life{w: w, settings: settings{countsLag: true}})
+	q, _ := w.net.connect(&life{w: w, settings: settings{countsLag: true}, stopping: newStopRecord()})
 	return w.queue, &pubsub.Consumer{Queue: q, Handler: func(context.Context, memsqs.Message) error { return nil }}
 }
 
