@@ -103,13 +103,13 @@ func (o *overview) order() (column string, reversed bool) {
 	return strings.CutPrefix(cmp.Or(o.query.Get("sort"), "name"), "-")
 }
 
-// ActivityTitle returns the title of the column that counts messages. It names a period only if
-// that is true of all rows. A row with a shorter period names its own.
-func (o *overview) ActivityTitle() string {
-	if slices.ContainsFunc(o.Rows, func(r row) bool { return r.Activity.Partial() }) {
-		return "Recently"
-	}
-	return "Last 5 minutes"
+// HasNewRecording reports whether the recording of any row's queue began less than a chart's time
+// ago. Each row then names the period of its counts, instead of the column's heading.
+func (o *overview) HasNewRecording() bool {
+	return slices.ContainsFunc(o.Rows, func(r row) bool {
+		recorded := !r.Activity.Since.IsZero() // a closed queue may have no recorder
+		return recorded && r.Activity.Partial()
+	})
 }
 
 // A heading is a column heading, with a link that sorts by the column.

@@ -68,13 +68,20 @@ func TestCountsNameTheTimeThatTheyCover(t *testing.T) {
 		require.Contains(t, serve(h, "queue=late", nil).Body.String(), `aria-label="Messages in the last 1 min 20 s"`)
 		overview := read(t, h, "", nil)
 		require.NotContains(t, overview, "Last 5 minutes")
-		require.Regexp(t, `early .* 1 in 0 out 0 .* late .* 1 in 0 out last 1 min 20 s`, overview)
+		require.Regexp(t, `early .* 1 in 0 out last 5 minutes .* late .* 1 in 0 out last 1 min 20 s`, overview)
 
 		time.Sleep(220 * time.Second)
 		require.Contains(t, read(t, h, "queue=late", nil), "Messages, last 5 minutes: 1 in, 0 out")
 		overview = read(t, h, "", nil)
 		require.Contains(t, overview, "Last 5 minutes")
 		require.NotContains(t, overview, "out last")
+
+		closed := newQueue(t, memsqs.Config{Name: "closed"})
+		closed.Close()
+		h.Queues = append(h.Queues, closed)
+		overview = read(t, h, "", nil)
+		require.Contains(t, overview, "Last 5 minutes", "a queue that is never recorded does not change the heading")
+		require.Regexp(t, `closed .* 0 in 0 out last 0 ms`, overview)
 	})
 }
 
