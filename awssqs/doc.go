@@ -36,8 +36,7 @@
 //	durations            exact                    rounded up to seconds
 //	Number attributes    unchanged                lose leading and trailing zeros
 //	TraceHeader          any text                 dropped if it is not a valid trace header
-//	empty body in a      fails its entry          fails the whole batch
-//	FIFO batch
+//	empty FIFO body      fails its batch entry    fails the whole batch
 //	InvisibleUntil       always set               needs a VisibilityTimeout in the ReceiveInput
 //	Purge                at any time              once a minute
 //	Stats                exact                    approximate, and can fail
