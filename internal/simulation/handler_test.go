@@ -80,8 +80,8 @@ func (l *life) handle(ctx context.Context, msgs []memsqs.Message) error {
 	}
 	takes := pick(d, 0, d.upTo(l.length/10), d.upTo(l.length))
 	if !t.obeys {
-		l.work(l.killed, takes)
-	} else if ctx.Err() != nil || !l.work(ctx.Done(), takes) {
+		work(l.killed, l.stopping.cancels, takes)
+	} else if ctx.Err() != nil || !work(ctx.Done(), l.stopping.cancels, takes) {
 		l.record(func() { t.cause, t.ctxErr = context.Cause(ctx), ctx.Err() })
 		return ctx.Err()
 	}

@@ -90,16 +90,4 @@ func (d dice) moment(most time.Duration) time.Duration {
 func pick[T any](d dice, values ...T) T { return values[d.IntN(len(values))] }
 
 // sleep waits for d, and returns false if done is closed first.
-func sleep(done <-chan struct{}, d time.Duration) bool {
-	if d <= 0 {
-		return true
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return false
-	case <-timer.C:
-		return true
-	}
-}
+func sleep(done <-chan struct{}, d time.Duration) bool { return work(done, nil, d) }

@@ -48,8 +48,9 @@ func (l *life) stop(cancel context.CancelFunc) {
 	cancel()
 }
 
-// work is like sleep, but also ends when the handler has cancelled the context of Run.
-func (l *life) work(done <-chan struct{}, d time.Duration) bool {
+// work is like sleep, but it also ends after it has called a function from cancels, which stands for
+// a handler that cancels the context of Run.
+func work(done <-chan struct{}, cancels <-chan context.CancelFunc, d time.Duration) bool {
 	if d <= 0 {
 		return true
 	}
@@ -58,7 +59,7 @@ func (l *life) work(done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-done:
 		return false
-	case cancel := <-l.stopping.cancels:
+	case cancel := <-cancels:
 		cancel()
 	case <-timer.C:
 	}
