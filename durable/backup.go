@@ -16,8 +16,9 @@ import (
 // and on disk. To use the copy, call [Restore].
 //
 // If path exists, Backup returns [fs.ErrExist]. It also fails if the copy would take disk space
-// that the store needs on its own volume. [Store.Close] waits for a running Backup, so cancel ctx
-// first if you do not want to wait.
+// that the store needs on its own volume, or if one of the store's files has been removed or
+// replaced. [Store.Close] waits for a running Backup, so cancel ctx first if you do not want to
+// wait.
 func (s *Store) Backup(ctx context.Context, path string) error {
 	s.backups.RLock()
 	defer s.backups.RUnlock()
@@ -44,11 +45,19 @@ func (s *Store) backup(ctx context.Context, to string) error {
 			return fmt.Errorf("%s: %w", filepath.Base(name), fs.ErrExist)
 		}
 	}
+	// The copy is read through the store's path, which may lead to another file by now. An idle store
+	// has not noticed that, so check the files before the copy, and again after it.
+	if _, err := s.db.files.check(); err != nil {
+		return err
+	}
 	copied, err := copyBeside(ctx, s.path, to, &s.db.volume)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(copied)
+	if _, err := s.db.files.check(); err != nil {
+		return err
+	}
 	if err = rename(copied, to); err != nil {
 		// It is possible that the file was renamed, and only the sync failed. The new name might
 		// then not survive a power cut, so remove it.

@@ -33,6 +33,31 @@ func TestFailedBackupLeavesNoFile(t *testing.T) {
 	require.Empty(t, left)
 }
 
+// An idle store has not yet noticed what has happened to its files.
+func TestBackupOfReplacedFileFails(t *testing.T) {
+	onlyLinux(t)
+	for name, script := range map[string]string{
+		"restored as in the guide": "mkdir replaced && mv queues.db* replaced/ && cp backup.db queues.db",
+		"overwritten":              "cp backup.db queues.db",
+		"removed":                  "rm queues.db",
+		"without its WAL":          "rm queues.db-wal",
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := newPath(t)
+			s, q := openOrders(t, path, Options{})
+			send(t, q, "a")
+			require.NoError(t, s.Backup(t.Context(), filepath.Join(filepath.Dir(path), "backup.db")))
+			send(t, q, "b")
+			shell(t, path, script)
+			backup := newPath(t)
+			require.Regexp(t, "removed or replaced|overwritten", s.Backup(t.Context(), backup))
+			left, err := os.ReadDir(filepath.Dir(backup))
+			require.NoError(t, err)
+			require.Empty(t, left)
+		})
+	}
+}
+
 func TestBadBackupIsNotRestored(t *testing.T) {
 	path, backup := newPath(t), newPath(t)
 	s, q := openOrders(t, path, Options{})

@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,8 +55,20 @@ func connect(path, mode string) (*conn, error) {
 	// for each new value of their parameters.
 	sqlite3.Xsqlite3_db_config(c.tls, c.db, sqlite3.SQLITE_DBCONFIG_ENABLE_QPSG, libc.VaList(c.tls.Alloc(16), int32(1), uintptr(0)))
 	c.tls.Free(16)
+	if err := c.set(tempInMemory); err != nil {
+		c.close()
+		return nil, err
+	}
 	return c, nil
 }
+
+// These settings tell SQLite where to keep temporary data, such as the journal with which it can
+// undo a large statement. Every connection keeps that data in memory, because a container may have
+// no writable folder for temporary files.
+const (
+	tempInFiles  = "temp_store = 1"
+	tempInMemory = "temp_store = 2"
+)
 
 func fileURL(path, mode string) string {
 	path = filepath.ToSlash(path)
@@ -181,6 +194,21 @@ func (c *conn) bind(s uintptr, i int32, arg any) (code int32) {
 func (c *conn) exec(statements string, args ...any) error {
 	_, err := c.rows(statements, args...)
 	return err
+}
+
+// set executes PRAGMAs of the form "name = value". It reads each value back, because SQLite
+// silently ignores a setting that it does not know.
+func (c *conn) set(settings ...string) error {
+	for _, setting := range settings {
+		if err := c.exec("PRAGMA " + setting); err != nil {
+			return err
+		}
+		name, want, _ := strings.Cut(setting, " = ")
+		if got, err := c.row("PRAGMA " + name); err != nil || fmt.Sprint(got...) != want {
+			return cmp.Or(err, fmt.Errorf("the setting %s is %v; it must be %s", name, got, want))
+		}
+	}
+	return nil
 }
 
 // execContext is like exec, but interrupts the statements when ctx is done. Use it for slow

@@ -7,15 +7,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"reflect"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 // A database is the SQLite database in a store's file. Any goroutine can use the methods read,
-// readInto and readBody, and the fields volume and closing. Everything else belongs to the
-// goroutine that is writing a batch.
+// readInto, readBody and files.check, and the fields volume and closing. Everything else belongs to
+// the goroutine that is writing a batch.
 type database struct {
 	// The embedded conn is the connection for writes. It holds a transaction open between batches,
 	// so that other programs cannot write, except in the moment between one transaction and the
@@ -44,7 +43,7 @@ func openDatabase(path string, opts Options) (*database, error) {
 		return nil, err
 	}
 	d := &database{files: files, noSync: opts.noSync, written: make(map[int64]columns)}
-	d.volume = volume{files: files, backups: make(map[*os.File]int64)}
+	d.volume = volume{files: files, diskSpace: diskSpace, backups: make(map[*os.File]int64)}
 	d.walSize = cmp.Or(opts.walSize, d.volume.room().walSize())
 	if err := d.open(); err != nil {
 		d.close()
@@ -69,16 +68,8 @@ func (d *database) open() (err error) {
 	if err := d.set(fmt.Sprint("synchronous = ", bit(!d.noSync)), "fullfsync = 1", "checkpoint_fullfsync = 1"); err != nil {
 		return err
 	}
-	if mode, err := d.number("PRAGMA auto_vacuum"); err != nil {
+	if err := d.allowShrinking(format); err != nil {
 		return err
-	} else if mode != 2 {
-		statements := "PRAGMA auto_vacuum = 2"
-		if format != 0 && mode == 0 { // a file restored from a dump needs VACUUM to change the mode
-			statements += "; VACUUM"
-		}
-		if err := d.exec(statements); err != nil {
-			return err
-		}
 	}
 	// Turn automatic checkpoints off, because SQLite hides their errors. database.commit makes the
 	// checkpoints instead.
@@ -126,6 +117,28 @@ func (d *database) open() (err error) {
 	return cmp.Or(d.commit(crashed), d.sync())
 }
 
+// allowShrinking sets auto_vacuum to the incremental mode, which database.shrink needs.
+func (d *database) allowShrinking(format int64) error {
+	mode, err := d.number("PRAGMA auto_vacuum")
+	if err != nil || mode == 2 {
+		return err
+	}
+	fromDump := format != 0 && mode == 0
+	if err := d.exec("PRAGMA auto_vacuum = 2"); err != nil || !fromDump {
+		return err
+	}
+	// A file that has tables but no auto_vacuum gets the new mode only through VACUUM. That makes a
+	// temporary copy of the whole file, which may be too large for memory.
+	if err := d.set(tempInFiles); err != nil {
+		return err
+	}
+	if err := d.exec("VACUUM"); err != nil {
+		return fmt.Errorf("rebuilding a file that was restored from a dump: %w; "+
+			"this needs a temporary copy, so set TMPDIR to a writable folder with room for the file", err)
+	}
+	return d.set(tempInMemory)
+}
+
 // writeHeader is a statement that changes nothing, but makes SQLite write the first page of the
 // file to the WAL. That page holds the schema cookie, which files.checkPair looks for.
 var writeHeader = fmt.Sprint("PRAGMA user_version = ", schemaVersion)
@@ -136,21 +149,6 @@ func (d *database) sync() error {
 		return nil
 	}
 	return d.files.wal.syncData()
-}
-
-// set executes PRAGMAs of the form "name = value". It reads each value back, because SQLite
-// silently ignores a setting that it does not know.
-func (d *database) set(settings ...string) error {
-	for _, setting := range settings {
-		if err := d.exec("PRAGMA " + setting); err != nil {
-			return err
-		}
-		name, want, _ := strings.Cut(setting, " = ")
-		if got, err := d.row("PRAGMA " + name); err != nil || fmt.Sprint(got...) != want {
-			return cmp.Or(err, fmt.Errorf("the setting %s is %v; it must be %s", name, got, want))
-		}
-	}
-	return nil
 }
 
 // read runs a query that sees only committed data, and returns its rows. Any goroutine can call it.

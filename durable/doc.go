@@ -41,7 +41,8 @@
 //   - Messages stay in memory as well. For a backlog that is larger than memory, set BodyCache in
 //     [Options].
 //   - Only one process can have the file open. In another process, [Open] returns [ErrInUse].
-//   - The file must be on a local disk, not on a network file system.
+//   - The file must be on a local disk, not on a network file system. Its folder must be writable,
+//     and the store needs no other writable place.
 //   - When the disk is nearly full, sends return [memsqs.ErrQueueFull], but the queues can still be
 //     drained.
 //   - A dead-letter queue must be in the same store as its source queue.
@@ -50,8 +51,9 @@
 // # If something else uses the files
 //
 // You can read the file with the sqlite3 command while the program runs, but do not change it. For
-// a backup, call [Store.Backup]; a plain copy of the file lacks the latest changes, which are in
-// its write-ahead log (WAL). Other uses of the files have these effects:
+// a backup, call [Store.Backup]. A plain copy of the file lacks the latest changes, which are in
+// its write-ahead log (WAL), and a copy of both files can be damaged because they change during the
+// copy. Other uses of the files have these effects:
 //
 //   - A write by another program usually fails with "database is locked". If the write gets
 //     through, the queues wait until it ends. ANALYZE and VACUUM do no harm.

@@ -54,6 +54,14 @@ func (f *watchedFile) inPlace() bool {
 	return sameInode || f.sameFile()
 }
 
+// isMountPoint reports whether f is mounted by itself, as after "docker run -v ./queues.db:...".
+// Before Linux 5.8, it always returns false.
+func (f *watchedFile) isMountPoint() bool {
+	var s unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, f.Name(), 0, 0, &s)
+	return err == nil && s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}
+
 // syncData is like Sync, but skips the file's timestamps, which can cost a second write.
 func (f *watchedFile) syncData() error {
 	for {

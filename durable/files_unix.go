@@ -20,7 +20,8 @@ func (f *files) lockOwner() error {
 // also releases the lock that lockOwner took.
 func (f *files) lockShared() error { return f.lockOwner() }
 
-func (f *files) unlockOwner()          {}
-func (f *files) unlockShared()         {}
-func (f *watchedFile) inPlace() bool   { return f.sameFile() }
-func (f *watchedFile) syncData() error { return f.Sync() }
+func (f *files) unlockOwner()             {}
+func (f *files) unlockShared()            {}
+func (f *watchedFile) inPlace() bool      { return f.sameFile() }
+func (f *watchedFile) isMountPoint() bool { return false }
+func (f *watchedFile) syncData() error    { return f.Sync() }

@@ -23,9 +23,10 @@ func (f *files) unlockOwner() {
 	windows.UnlockFileEx(windows.Handle(f.db.Fd()), 0, 1, 0, &windows.Overlapped{Offset: ownerByte})
 }
 
-func (f *files) lockShared() error     { return nil }
-func (f *files) unlockShared()         {}
-func (f *watchedFile) syncData() error { return f.Sync() }
+func (f *files) lockShared() error        { return nil }
+func (f *files) unlockShared()            {}
+func (f *watchedFile) isMountPoint() bool { return false }
+func (f *watchedFile) syncData() error    { return f.Sync() }
 
 // inPlace is always true on Windows. os.OpenFile does not pass FILE_SHARE_DELETE, so nobody can
 // delete or rename the file while it is open (see dwShareMode of CreateFileW). Nor can anybody

@@ -168,6 +168,14 @@ func runChild(t *testing.T, path string, prefix ...string) string {
 	return string(out)
 }
 
+// requireChildPasses is like runChild, but fails the test unless it passes in the other process.
+func requireChildPasses(t *testing.T, path string, prefix ...string) {
+	t.Helper()
+	if out := runChild(t, path, prefix...); !strings.HasPrefix(out, "PASS") {
+		t.Fatal(out)
+	}
+}
+
 func childPath() string { return os.Getenv("DURABLE_CHILD") }
 
 // A logBuffer collects a log.

@@ -138,7 +138,12 @@ func useQueues(path string) {
 					default:
 						fmt.Println("delete", m.Body)
 						err = q.Delete(ctx, m.ReceiptHandle)
-						if err == nil && time.Since(start) < visibilityTimeout { // later, it can be a dead letter, which has another handle
+						// The delete misses a message that has become a dead letter, which has another handle.
+						// That can happen after the timeout, or at any time in the last attempt of a standard
+						// queue, because the handle of the first attempt can end that attempt (rule 7.9).
+						lastAttempt := q == queues[1] && m.ReceiveCount == 2
+						mayHaveMoved := time.Since(start) >= visibilityTimeout || lastAttempt
+						if err == nil && !mayHaveMoved {
 							fmt.Println("deleted", m.Body)
 						}
 					}

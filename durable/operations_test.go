@@ -243,6 +243,22 @@ func TestRecipeBackupAndRestore(t *testing.T) {
 	}
 }
 
+// The second sqlite3 of the recipe succeeds even if the dump ends early, or is empty.
+func TestRecipeDumpThatFailsKeepsTheOldBackup(t *testing.T) {
+	for name, dump := range map[string]string{"empty": "true", "cut short": "sqlite3 queues.db .dump | sed '$d'"} {
+		t.Run(name, func(t *testing.T) {
+			path := newPath(t)
+			s, q := openOrders(t, path, Options{})
+			send(t, q, "a")
+			require.NoError(t, s.Close())
+			_, section, _ := strings.Cut(manual(t), "## Backup\n")
+			script := strings.Replace(codeBlocks(section, "sh")[1], "sqlite3 queues.db .dump", dump, 1)
+			out := shell(t, path, "echo old > backup.db; ("+script+") 2> /dev/null || echo failed; cat backup.*")
+			require.Equal(t, "failed\nold\n", out)
+		})
+	}
+}
+
 func TestRecipeFullDisk(t *testing.T) {
 	need(t, "sh")
 	path := newPath(t)

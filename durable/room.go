@@ -25,12 +25,17 @@ const (
 
 	// rowInWAL is how many bytes one changed row can add to the WAL.
 	rowInWAL = 16 << 10
+
+	// plenty is the most free space that a store counts on. Some volumes report nearly 8 EiB, with
+	// which the sums in volume.room would overflow.
+	plenty = 1 << 50
 )
 
 // A volume measures how much disk space a store can still use. All methods are safe for concurrent
 // use.
 type volume struct {
-	files *files
+	files     *files
+	diskSpace func(*os.File) (total, free int64) // tests replace it to imitate other volumes
 
 	// The field size counts the bytes in all pages of the database at the latest commit. The field
 	// unused counts the bytes in the free pages.
@@ -88,9 +93,10 @@ func (v *volume) room() room {
 	for f, size := range v.backups {
 		promised += max(0, size-sizeOf(f))
 	}
-	r.total, r.free = diskSpace(v.files.db.File)
-	if r.total <= 0 { // the free space is unknown, so assume that there is plenty
-		r.free = 1 << 50
+	r.total, r.free = v.diskSpace(v.files.db.File)
+	unknown := r.total <= 0
+	if unknown || r.free > plenty {
+		r.free = plenty
 	}
 	r.reserve = min(max(minReserve, cmp.Or(r.total, r.free)/4), maxReserve)
 	r.free += min(wal, r.walSize()) - promised
@@ -114,7 +120,7 @@ func sizeOf(f *os.File) int64 {
 // claim does nothing if f is on another volume. It treats two volumes of the same total size as the
 // same volume, because subvolumes of one file system share their space.
 func (v *volume) claim(f *os.File) error {
-	if total, _ := diskSpace(f); total != v.room().total {
+	if total, _ := v.diskSpace(f); total != v.room().total {
 		return nil
 	}
 	size := v.size.Load() - v.unused.Load()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,9 +36,7 @@ func onVolume(t *testing.T, mebibytes int, f func(path string)) {
 		t.Skipf("cannot mount a volume: %v %s", err, out)
 	}
 	mount := fmt.Sprintf(`mount -t tmpfs -o size=%dm tmpfs "$DURABLE_CHILD"; exec "$@"`, mebibytes)
-	if out := runChild(t, dir, "unshare", "-rm", "sh", "-ec", mount, "sh"); !strings.HasPrefix(out, "PASS") {
-		t.Fatal(out)
-	}
+	requireChildPasses(t, dir, "unshare", "-rm", "sh", "-ec", mount, "sh")
 }
 
 var lastSend atomic.Int64
@@ -161,6 +160,30 @@ func TestVolumeFullOfDeduplicationIDs(t *testing.T) {
 		clock.Advance(8 * time.Minute)
 		require.Greater(t, fillUp(t, q, 1), 1000)
 	})
+}
+
+// A volume that grows on demand can report nearly 8 EiB of free space, whatever it holds.
+func TestHugeVolumeKeepsDeduplicationIDs(t *testing.T) {
+	for name, size := range map[string]int64{"nearly 8 EiB": math.MaxInt64 - 4095, "8 EiB, which overflows": math.MinInt64} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				path := newPath(t)
+				cfg := memsqs.Config{Name: "jobs.fifo"}
+				in := memsqs.SendInput{Body: "a", GroupID: "g", DeduplicationID: "first"}
+				s := openStore(t, path, Options{})
+				s.db.volume.diskSpace = func(*os.File) (total, free int64) { return size, size }
+				time.Sleep(time.Second) // outdates the latest measurement
+				q := openIn(t, s, cfg)
+				require.NoError(t, errorOf(q.Send(t.Context(), in)))
+				require.Equal(t, 1, drain(t, q))
+				require.NoError(t, s.Close())
+
+				q = openIn(t, openStore(t, path, Options{}), cfg)
+				require.NoError(t, errorOf(q.Send(t.Context(), in)))
+				require.Zero(t, q.Stats().Messages, "the send is a duplicate")
+			})
+		})
+	}
 }
 
 func TestVolumeIsShared(t *testing.T) {

@@ -69,8 +69,8 @@ type Options struct {
 	SetAsideDamaged bool
 
 	// Logger receives reports of damaged and expired messages, of messages that a crash has
-	// interrupted, and of a full disk or a failed write. It must not use the store or its queues.
-	// Nil means [slog.Default].
+	// interrupted, and of a full disk, a failed write or an unsafe mount. It must not use the store
+	// or its queues. Nil means [slog.Default].
 	//
 	// When messages expire in an open queue, the store logs how many have expired, at most once a
 	// minute. Close logs any that are still unreported. While a pubsub.Consumer runs on the queue,
@@ -176,6 +176,9 @@ const (
 // Open converts a file of an older format, and older programs then refuse the file. Open returns an
 // error for names such as ":memory:" and "file:queues.db?mode=ro", unless a file with that name
 // exists.
+//
+// In a container, mount the folder of the file, because the latest changes are in a second file
+// beside it. On Linux, Open logs an error if only the file is mounted.
 func Open(path string, opts Options) (*Store, error) {
 	if opts.BodyCache < 0 {
 		return nil, fmt.Errorf("durable: BodyCache is %d; it must be 0 or more", opts.BodyCache)
@@ -192,6 +195,10 @@ func Open(path string, opts Options) (*Store, error) {
 	if err := s.loadQueues(); err != nil {
 		s.db.close()
 		return nil, s.wrap(err)
+	}
+	if s.db.files.db.isMountPoint() {
+		s.logger().Error("durable: the file is mounted without its folder, so a crash can lose the latest messages, which are in the -wal file beside it",
+			"cure", "mount the folder, not the file")
 	}
 	return s, nil
 }
