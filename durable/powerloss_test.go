@@ -22,7 +22,7 @@ func TestPowerLoss(t *testing.T) {
 	need(t, "strace")
 	dir := tempDir(t)
 	log := filepath.Join(dir, "strace")
-	out, err := strace(filepath.Join(dir, "queues.db"), 150, "-xx", "-s", "1000000", "-o", log, "-e", "trace=open,openat,write,pwrite64,ftruncate,fsync,fdatasync,unlink,unlinkat")
+	out, err := strace(filepath.Join(dir, "queues.db"), 150, "-xx", "-s", "1000000", "-o", log, "-e", "trace=open,openat,write,pwrite64,ftruncate,fsync,fdatasync,unlink,unlinkat,exit_group")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "\nsent ")
 	calls := systemCalls(t, log)
@@ -94,6 +94,11 @@ func systemCalls(t *testing.T, log string) (calls []systemCall) {
 	for line := range strings.Lines(string(text)) {
 		thread, call, _ := strings.Cut(strings.TrimSpace(line), " ")
 		call = strings.TrimSpace(call)
+		// The exit kills the other threads. For a call that one of them has begun, strace can then print
+		// a number from another thread's call as the result.
+		if strings.HasPrefix(call, "exit_group(") {
+			break
+		}
 		if begin, ok := strings.CutSuffix(call, " <unfinished ...>"); ok {
 			if !strings.HasPrefix(begin, "write(1,") {
 				begun[thread] = begin
@@ -139,6 +144,16 @@ func systemCalls(t *testing.T, log string) (calls []systemCall) {
 		calls = append(calls, c)
 	}
 	return calls
+}
+
+func TestTraceEndsAtTheExit(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "strace")
+	require.NoError(t, os.WriteFile(log, []byte(`8 pwrite64(10, "a", 1, 32) = 1
+8 pwrite64(10, "b", 1, 33 <unfinished ...>
+7 exit_group(0 <unfinished ...>
+8 <... pwrite64 resumed>) = 231
+`), 0o600))
+	require.Equal(t, []systemCall{{name: "pwrite64", file: "10", data: "a", number: 32}}, systemCalls(t, log))
 }
 
 // A disk knows what is certain to be in the files of a directory, and what is not.

@@ -54,7 +54,14 @@
 // After a failover, Run sends every job that the new primary has. However, an asynchronous standby
 // can lack the last commits. The jobs of those commits may already have been sent, and any changes
 // that Box.Once handlers made in those commits are lost. Only synchronous replication prevents
-// that.
+// that. The guide [The outbox] has the settings with which a pool finds the new primary.
+//
+// Logical replication does not copy the sequence of memsqs_outbox.id. So before the first send to
+// such a copy, set the sequence to the highest id in that table. Otherwise sends can fail, and new
+// messages can overtake the waiting messages of their FIFO group.
+//
+// After you restore a backup of the database, restart your program. Run does not send a series that
+// the backup lacks until [Box.Repeat] has stored the series again.
 //
 // With synchronous_commit=off, Box.Once still waits for the disk. But a crash can undo your own
 // transaction after its job has been sent, so [New] logs a warning.
@@ -122,6 +129,13 @@
 // The clock of the process that calls Run decides when a message is due. A scheduled message joins
 // its FIFO group at that time. Run sends only one message of each group per call to the queue,
 // which limits the speed of a single group. A busy group does not hold up the others.
+//
+// # Slow networks
+//
+// Run sends up to 8 MiB to each queue in concurrent calls, and gives them 26 seconds. So a backlog
+// of large messages needs an uplink of about 3 Mbit/s for each remote queue. On a slower link, the
+// calls can all time out together at every try, and the backlog then never drains. Run logs each
+// failure, and the rows stay in the database.
 //
 // # Sharing a database
 //

@@ -63,7 +63,7 @@ func (b *Box) takeLocked(ctx context.Context) {
 			if n := b.db.Stats().MaxOpenConnections; n == 1 || n == 2 {
 				continue // the pool cannot spare a connection
 			}
-			ctx, cancel := context.WithTimeout(ctx, stepTime)
+			ctx, cancel := b.startStep(ctx, stepTime)
 			// Ignore an error, because the relay then passes the row to takeLocked again.
 			b.exec(ctx, b.db, `UPDATE memsqs_outbox SET taken = TRUE WHERE `+b.dialect.idIn(row))
 			cancel()

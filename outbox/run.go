@@ -30,6 +30,9 @@ const (
 	// Lease, a hanging call times out before the relay gives up its lease; see maxLeases.
 	sendTime = 26 * time.Second
 
+	// hungAfter is how long a step may outlive its timeout before Run logs that it hangs.
+	hungAfter = 5 * time.Second
+
 	maxBackoff = 5 * time.Second
 
 	// stopTime is how long the last sends may take at shutdown. Deleting their rows may take the
@@ -52,6 +55,10 @@ var backoff = pubsub.Exponential(50*time.Millisecond, maxBackoff)
 //	running.Go(func() { box.Run(ctx) })
 //	defer running.Wait()
 //	defer stop()
+//
+// The four seconds hold only if the driver and the queues obey their contexts. On a dead
+// connection, lib/pq does not, so Run stays in that call until the operating system gives up, even
+// during a shutdown. Run logs a warning about a call that has outlived its timeout.
 //
 // Several processes can call Run, but only one at a time sends to each queue: the one that holds
 // the queue's lease. If Run has to wait for a lease when it starts, it logs that once.
@@ -135,7 +142,7 @@ func (b *Box) warnOfMessagesInMemory() {
 // poll wakes the relay of each queue that has due rows. It returns the time until the next row is
 // due, but at most PollInterval.
 func (b *Box) poll(ctx context.Context, due map[string]signal) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTime)
+	ctx, cancel := b.startStep(ctx, stepTime)
 	defer cancel()
 	var names []any
 	var values []string
@@ -159,6 +166,21 @@ func (b *Box) poll(ctx context.Context, due map[string]signal) (time.Duration, e
 		}
 	}
 	return next, err
+}
+
+// startStep returns the context for one step of Run. It is like context.WithTimeout, but logs a
+// warning if the caller has not called cancel soon after the timeout. Run does not abandon a call
+// that hangs, because that would need a goroutine for each statement.
+func (b *Box) startStep(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	warning := time.AfterFunc(timeout+hungAfter, func() {
+		b.opts.Logger.Warn("outbox: a call to the database or a queue has outlived its timeout; its connection may be dead",
+			"timeout", timeout, "cure", "use a driver that obeys contexts, such as pgx instead of lib/pq")
+	})
+	return ctx, func() {
+		warning.Stop()
+		cancel()
+	}
 }
 
 // A signal wakes one goroutine. Give it a buffer of one, so that a notification is kept until the

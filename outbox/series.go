@@ -220,7 +220,7 @@ func (b *Box) runSeries(ctx context.Context) {
 // due time that comes from another process's schedule or from a wrong clock. The result says when
 // to call advance again, in Unix microseconds.
 func (b *Box) advance(ctx context.Context, s *series) (look int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTime)
+	ctx, cancel := b.startStep(ctx, stepTime)
 	defer cancel()
 	var stored step
 	err = b.db.QueryRowContext(ctx, b.translate(`SELECT created_at, send_at FROM memsqs_outbox`+withKey+` AND queue = $1`), s.key).Scan(&stored.from, &stored.due)

@@ -47,6 +47,25 @@ func TestSeriesAcrossRestartsAndOutages(t *testing.T) {
 	})
 }
 
+func TestSeriesThatABackupLacksNeedsARestart(t *testing.T) {
+	inBubble(t, func(e env) {
+		q := newQueue()
+		start := func() (stop func()) {
+			box := e.boxWith(outbox.Options{Queues: queues{"q": q}, PollInterval: time.Hour})
+			require.NoError(e, box.Repeat(ctx, "s", "q", message("x"), every(time.Hour)))
+			return e.run(box)
+		}
+		stop := start()
+		time.Sleep(90 * time.Minute)
+		e.loseRows()
+		time.Sleep(3 * time.Hour)
+		stop()
+		start()
+		time.Sleep(90 * time.Minute)
+		require.Equal(e, []string{"x 01:00", "x 05:30"}, planned(q))
+	})
+}
+
 func TestSeriesEndsWithCancel(t *testing.T) {
 	inBubble(t, func(e env) {
 		q := newFIFOQueue()
