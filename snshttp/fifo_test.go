@@ -25,7 +25,8 @@ func TestFIFOTopicNeedsIDs(t *testing.T) {
 	c.subscribe("q.fifo")
 	c.refused("MessageGroupId parameter is required", "PublishBatch", batch(ordered("a"), message("b"))...)
 	c.refused("ContentBasedDeduplication", "Publish", message("a", "MessageGroupId", "g")...)
-	c.refused("MessageDeduplicationId can only", "Publish", ordered("a b")...)
+	c.refused("The MessageDeduplicationId parameter can only", "Publish", ordered("a b")...)
+	c.refused("The MessageGroupId parameter can only", "Publish", append(ordered("a"), "MessageGroupId", "a b")...)
 	c.call("Publish", ordered("c")...)
 	m := c.Queue("q.fifo").Peek(1)[0]
 	assert.Equal(t, []string{"c", "g", "c"}, []string{m.Body, m.GroupID, m.DeduplicationID})

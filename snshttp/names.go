@@ -66,18 +66,23 @@ func queueInURL(address string) string {
 // following page encodes the last name returned, so the token stays valid when names are added or
 // removed between calls.
 func page(names []string, token string) (part []string, next string, err error) {
-	const size = 100
-	last, err := base64.URLEncoding.DecodeString(token)
-	if err != nil {
+	const (
+		size   = 100
+		prefix = "after:" // tells the server's tokens from invented ones
+	)
+	decoded, err := base64.URLEncoding.DecodeString(token)
+	last, hasPrefix := strings.CutPrefix(string(decoded), prefix)
+	isOurs := err == nil && hasPrefix
+	if token != "" && !isOurs {
 		return nil, "", invalid("NextToken")
 	}
-	start, found := slices.BinarySearch(names, string(last))
+	start, found := slices.BinarySearch(names, last)
 	if found {
 		start++
 	}
 	part = names[start:]
 	if len(part) > size {
-		return part[:size], base64.URLEncoding.EncodeToString([]byte(part[size-1])), nil
+		return part[:size], base64.URLEncoding.EncodeToString([]byte(prefix + part[size-1])), nil
 	}
 	return part, "", nil
 }

@@ -36,6 +36,7 @@ func TestPages(t *testing.T) {
 		assert.ElementsMatch(t, list.want, append(first[list.element], second[list.element]...))
 		assert.Empty(t, second["NextToken"])
 		c.refused("NextToken", list.action, "NextToken", "?")
+		c.refused("InvalidParameter: Invalid parameter: NextToken", list.action, "NextToken", "aW52ZW50ZWQ=")
 	}
 	assert.Empty(t, c.topic("1").call("ListSubscriptionsByTopic")["SubscriptionArn"])
 }

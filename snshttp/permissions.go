@@ -82,6 +82,11 @@ func (c *call) addPermission(in *permissionInput) (any, error) {
 			return nil, invalid(outOfScope)
 		}
 	}
+	for _, id := range in.AWSAccountId {
+		if !c.isAccountID(id) {
+			return nil, invalid("A provided account ID is not valid")
+		}
+	}
 	// list formats the values as a JSON array, or as a JSON string if there is only one value.
 	list := func(format string, values []string) string {
 		for i, value := range values {
@@ -94,6 +99,13 @@ func (c *call) addPermission(in *permissionInput) (any, error) {
 	}
 	return nil, c.setStatement(in, fmt.Appendf(nil, `{"Sid":%s,"Effect":"Allow","Principal":{"AWS":%s},"Action":%s,"Resource":%s}`,
 		toJSON(in.Label), list("arn:aws:iam::%s:root", in.AWSAccountId), list("SNS:%s", in.ActionName), toJSON(in.TopicArn)))
+}
+
+// isAccountID reports whether AddPermission accepts id. An account of AWS has 12 digits, but tests
+// often use fewer, and the server's own account can be any text. Whether AWS refuses "*" is unknown.
+func (c *call) isAccountID(id string) bool {
+	isNumber := id != "" && strings.Trim(id, "0123456789") == ""
+	return isNumber || id == "*" || id == c.host.Account
 }
 
 func (c *call) removePermission(in *permissionInput) (any, error) {

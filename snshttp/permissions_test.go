@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/memsqs/memsqs/sqshttp"
 )
 
 func TestPermissions(t *testing.T) {
@@ -20,6 +22,27 @@ func TestPermissions(t *testing.T) {
 	c.call("RemovePermission", "Label", "l")
 	c.refused("own Reason: Policy must include at least one statement", "RemovePermission", "Label", "own")
 	assert.JSONEq(t, `{"Statement": [{"Sid": "own"}]}`, policy())
+}
+
+func TestAccountOfAPermission(t *testing.T) {
+	for id, valid := range map[string]bool{
+		"123456789012": true, "1": true, "*": true, "local": true,
+		"not-an-account": false, "arn:aws:iam::123456789012:root": false, "": false,
+	} {
+		t.Run(id, func(t *testing.T) {
+			c := newClient(t, sqshttp.Options{Account: "local"}).topic("t")
+			_, err := c.try("AddPermission", "Label", "granted", "ActionName.member.1", "Publish",
+				"AWSAccountId.member.1", "2", "AWSAccountId.member.2", id)
+			policy := c.call("GetTopicAttributes").attributes()["Policy"]
+			if valid {
+				assert.NoError(t, err)
+				assert.Contains(t, policy, "arn:aws:iam::"+id+":root")
+			} else {
+				assert.EqualError(t, err, "400 InvalidParameter: Invalid parameter: A provided account ID is not valid")
+				assert.NotContains(t, policy, "granted")
+			}
+		})
+	}
 }
 
 func TestInvalidPolicies(t *testing.T) {

@@ -12,6 +12,7 @@ func TestPublishToTargetARN(t *testing.T) {
 	c := newTopic(t, "t")
 	c.subscribe("q")
 	c.call("Publish", message("a", "TopicArn", "", "TargetArn", c.arn)...)
+	c.refused("InvalidParameter: Invalid parameter: TopicArn Reason: Both TopicArn and TargetArn", "Publish", message("b", "TargetArn", c.arn)...)
 	assert.Equal(t, []string{"a"}, c.bodies("q"))
 }
 

@@ -98,6 +98,27 @@ func TestStoredPoliciesThatAWSRefuses(t *testing.T) {
 	}
 }
 
+func TestStoredValuesThatClientsCanNoLongerSet(t *testing.T) {
+	const policy = `{"Statement":[{"Sid":"old","Principal":{"AWS":"arn:aws:iam::not-an-account:root"},"Action":"SNS:Publish"}]}`
+	s := &store{texts: map[string]string{
+		"sns:t":   fmt.Sprintf(`{"Settings":{"Policy":%q}}`, policy),
+		"sns:t:1": fmt.Sprintf(`{"Endpoint":"%smissing","Settings":{"RedrivePolicy":%q}}`, queueARN, redriveOfAQueue),
+	}}
+	c := s.open(t)
+	c.addQueue(memsqs.Config{Name: "dead"})
+	subscription := []string{"SubscriptionArn", c.arn + ":1"}
+	c.call("Subscribe", to("missing")...)
+	c.call("SetSubscriptionAttributes", append(subscription, "AttributeName", "RawMessageDelivery", "AttributeValue", "true")...)
+	c.call("Publish", message("a")...)
+	assert.Equal(t, []string{"a"}, c.bodies("dead"))
+	assert.Equal(t, redriveOfAQueue, s.open(t).call("GetSubscriptionAttributes", subscription...).attributes()["RedrivePolicy"])
+
+	c.call("AddPermission", "Label", "new", "AWSAccountId.member.1", "1", "ActionName.member.1", "Publish")
+	c.call("RemovePermission", "Label", "old")
+	c.call("SetSubscriptionAttributes", append(subscription, "AttributeName", "RedrivePolicy", "AttributeValue", redriveTo("dead"))...)
+	assert.NotRegexp(t, "not-an-account|maxReceiveCount", fmt.Sprint(s.texts))
+}
+
 func TestChangesAreStored(t *testing.T) {
 	s := firstFormat()
 	c := s.open(t)

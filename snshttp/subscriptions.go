@@ -228,8 +228,13 @@ func (c *call) setSubscriptionAttributes(in *setAttributeInput) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// To remove a RedrivePolicy, a client must leave out the value. Terraform does that too.
+	isEmpty := in.AttributeValue != nil && *in.AttributeValue == ""
+	if in.AttributeName == "RedrivePolicy" && isEmpty {
+		return nil, invalid("RedrivePolicy: missing required value")
+	}
 	s := *old
-	if err := c.configureSubscription(&s, settings{in.AttributeName: in.AttributeValue}, in.MemsqsLenient); err != nil {
+	if err := c.configureSubscription(&s, in.change(), in.MemsqsLenient); err != nil {
 		return nil, err
 	}
 	return nil, c.putSubscription(&s)
@@ -253,7 +258,9 @@ func (c *call) configureSubscription(s *subscription, changes settings, lenient 
 				return "", c.invalidAttribute("%s: Invalid value [%.100s]. Please use either MessageBody or MessageAttributes", name, value)
 			}
 			return value, nil
-		case "RedrivePolicy", "DeliveryPolicy":
+		case "RedrivePolicy":
+			return value, c.checkRedrivePolicy(value)
+		case "DeliveryPolicy":
 			return value, c.checkDocument(name, value)
 		case "ReplayPolicy":
 			return "", checkNoArchive(name, value)
@@ -286,6 +293,21 @@ func (c *call) configureSubscription(s *subscription, changes settings, lenient 
 		return c.invalidAttribute("Filter policy scope MessageAttributes does not support nested filter policy")
 	case old.filter == nil && (c.filters >= maxFilters || countFilters(c.topics[s.topic].subscriptions...) >= maxTopicFilters):
 		return filterPolicyLimitExceeded.errorf("A topic can have at most %d filter policies, and all topics %d.", maxTopicFilters, maxFilters)
+	}
+	return nil
+}
+
+// checkRedrivePolicy returns an error unless value is empty, or is a JSON object without the key
+// maxReceiveCount. Only the policy of a queue has that key. Set-up scripts for other emulators may
+// copy it to a subscription, so a relaxed server accepts it.
+func (c *call) checkRedrivePolicy(value string) error {
+	if err := c.checkDocument("RedrivePolicy", value); err != nil {
+		return err
+	}
+	var policy struct{ MaxReceiveCount json.RawMessage }
+	json.Unmarshal([]byte(value), &policy) // fails only for an empty value, which has no keys
+	if policy.MaxReceiveCount != nil && !c.host.Relaxed {
+		return c.invalidAttribute("RedrivePolicy: invalid JSON. Attribute maxReceiveCount is unknown. It belongs in the RedrivePolicy of a queue.")
 	}
 	return nil
 }

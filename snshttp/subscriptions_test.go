@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/sqshttp"
 )
 
@@ -42,6 +43,39 @@ func TestRefusedSubscriptions(t *testing.T) {
 	c.refused("must use a standard queue", "Subscribe", to("q", "RedrivePolicy", redriveTo("dead.fifo"))...)
 	c.refused("Invalid token", "ConfirmSubscription", "Token", "x")
 	assert.Empty(t, c.call("ListSubscriptions")["SubscriptionArn"])
+}
+
+func TestOnlyAMissingValueRemovesARedrivePolicy(t *testing.T) {
+	c := newTopic(t, "t")
+	arn := c.subscribe("q", "RedrivePolicy", redriveTo("dead"))
+	set := []string{"SubscriptionArn", arn, "AttributeName", "RedrivePolicy"}
+	attributes := func() map[string]string {
+		return c.call("GetSubscriptionAttributes", "SubscriptionArn", arn).attributes()
+	}
+	c.refused("Invalid parameter: RedrivePolicy: missing required value", "SetSubscriptionAttributes", append(set, "AttributeValue", "")...)
+	assert.Equal(t, redriveTo("dead"), attributes()["RedrivePolicy"])
+	c.call("SetSubscriptionAttributes", set...)
+	assert.NotContains(t, attributes(), "RedrivePolicy")
+	c.subscribe("r", "RedrivePolicy", "") // nothing shows that AWS refuses this too
+}
+
+const redriveOfAQueue = `{"deadLetterTargetArn": "` + queueARN + `dead", "maxReceiveCount": 3}`
+
+func TestOnlyARelaxedServerAcceptsAMaxReceiveCount(t *testing.T) {
+	set := func(arn string) []string {
+		return []string{"SubscriptionArn", arn, "AttributeName", "RedrivePolicy", "AttributeValue", redriveOfAQueue}
+	}
+	const text = "RedrivePolicy: invalid JSON. Attribute maxReceiveCount is unknown."
+	c := newTopic(t, "t")
+	c.refused("Invalid parameter: Attributes Reason: "+text, "Subscribe", to("q", "RedrivePolicy", redriveOfAQueue)...)
+	c.refused("Invalid parameter: "+text, "SetSubscriptionAttributes", set(c.subscribe("q"))...)
+
+	c = newClient(t, sqshttp.Options{Relaxed: true}).topic("t")
+	c.addQueue(memsqs.Config{Name: "dead"})
+	c.call("SetSubscriptionAttributes", set(c.subscribe("q"))...)
+	c.call("Subscribe", to("missing", "RawMessageDelivery", "true", "RedrivePolicy", redriveOfAQueue)...)
+	c.call("Publish", message("a")...)
+	assert.Equal(t, []string{"a"}, c.bodies("dead"))
 }
 
 func TestChangedSubscriptionAppliesAtOnce(t *testing.T) {

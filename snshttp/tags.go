@@ -67,7 +67,9 @@ func (t *topic) addTags(tags []tag) error {
 		switch {
 		case slices.ContainsFunc(tags[:i], func(earlier tag) bool { return earlier.Key == key }):
 			return invalid("Duplicated keys are not allowed.")
-		case key == "", utf8.RuneCountInString(key) > 128, utf8.RuneCountInString(value) > 256, text.IndexDisallowed(key+" "+value) >= 0:
+		case utf8.RuneCountInString(key) > 128:
+			return validationError.errorf("1 validation error detected: Value '%.300s' at 'tags.%d.member.key' failed to satisfy constraint: Member must have length less than or equal to 128", key, i+1)
+		case key == "", utf8.RuneCountInString(value) > 256, text.IndexDisallowed(key+" "+value) >= 0:
 			return invalid("Tags Reason: The key %.130q must have 1 to 128 printable characters, and its value up to 256.", key)
 		case strings.HasPrefix(strings.ToLower(key), "aws:"):
 			return invalid("Tags Reason: Keys that begin with aws: are reserved.")

@@ -2,10 +2,23 @@ package snshttp_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 )
+
+func TestLongTagKey(t *testing.T) {
+	c := newTopic(t, "t")
+	longest := strings.Repeat("ä", 128)
+	tags := []string{"Tags.member.1.Key", "a", "Tags.member.2.Key", longest + "k"}
+	want := "400 ValidationError: 1 validation error detected: Value '" + longest + "k' at 'tags.2.member.key' " +
+		"failed to satisfy constraint: Member must have length less than or equal to 128"
+	c.refused(want, "TagResource", tags...)
+	c.refused(want, "CreateTopic", append(named("u"), tags...)...)
+	c.call("TagResource", "Tags.member.1.Key", longest)
+	assert.Equal(t, []string{longest}, c.call("ListTagsForResource")["Key"])
+}
 
 func TestTags(t *testing.T) {
 	c := newTopic(t, "t")

@@ -156,13 +156,18 @@ func (c *call) getTopicAttributes(in *topicARN) (any, error) {
 }
 
 type setAttributeInput struct {
-	TopicArn, SubscriptionArn, AttributeName, AttributeValue string
+	TopicArn, SubscriptionArn, AttributeName string
+	AttributeValue                           *string // nil if the request has no value
 	leniency
+}
+
+func (in *setAttributeInput) change() settings {
+	return settings{in.AttributeName: orEmpty(in.AttributeValue)}
 }
 
 func (c *call) setTopicAttributes(in *setAttributeInput) (any, error) {
 	return nil, c.changeTopic(in.TopicArn, func(t *topic) error {
-		return c.configureTopic(t, settings{in.AttributeName: in.AttributeValue}, in.MemsqsLenient)
+		return c.configureTopic(t, in.change(), in.MemsqsLenient)
 	})
 }
 

@@ -37,12 +37,13 @@ type Options struct {
 	// cannot deliver.
 	Logger *slog.Logger
 
-	// Relaxed lifts four restrictions of AWS:
+	// Relaxed lifts five restrictions of AWS:
 	//
 	//   - Clients can purge a queue at any time, not only once a minute.
 	//   - Clients can reuse the name of a deleted queue at once.
 	//   - CreateQueue accepts another value for a tag of an existing queue, and keeps the old tags.
 	//   - The Subscribe operation of SNS accepts a queue's URL in place of its ARN.
+	//   - The RedrivePolicy of an SNS subscription can have a maxReceiveCount, which has no effect.
 	Relaxed bool
 
 	// Verify maps the access key ids of clients to their secret access keys. If it has any entries,

@@ -140,8 +140,11 @@ func (t *topicCreator) subscribe(s *node) error {
 	if err == refusal("Subscription already exists with different attributes") {
 		reply, err = t.call("Subscribe", queue...)
 		for i := 0; err == nil && i < len(names); i++ {
-			_, err = t.set(s, "SetSubscriptionAttributes", "SubscriptionArn", reply.SubscriptionARN,
-				"AttributeName", names[i], "AttributeValue", attributes[names[i]])
+			change := []string{"SubscriptionArn", reply.SubscriptionARN, "AttributeName", names[i]}
+			if value := attributes[names[i]]; value != "" { // only a call without a value removes a RedrivePolicy
+				change = append(change, "AttributeValue", value)
+			}
+			_, err = t.set(s, "SetSubscriptionAttributes", change...)
 		}
 	}
 	if err != nil {

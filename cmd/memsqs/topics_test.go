@@ -130,6 +130,27 @@ func TestConfigurationChangesAStoredTopic(t *testing.T) {
 	assert.Contains(t, c.output, "not in the configuration: RawMessageDelivery of q, the subscription of old\n")
 }
 
+func TestConfigurationRemovesAStoredRedrivePolicy(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "queues.db")
+	startWith := func(policy string) *command {
+		config := writeConfig(t, `{"dead": {}, "topic:t": {"Subscriptions": {"missing": {"RedrivePolicy": `+policy+`}}}}`)
+		c := start(t, "-control", "-data", file, "-config", config)
+		require.NoError(t, c.publish("t", "a"))
+		return c
+	}
+	c := startWith(`{"deadLetterTargetArn": "dead"}`)
+	c.stop()
+	require.Zero(t, <-c.status)
+	c = startWith(`""`)
+	assert.NotContains(t, c.output, "would refuse")
+	assert.Len(t, c.delivered(t, "dead"), 1)
+}
+
+func TestRelaxedConfigurationStillRefusesAMaxReceiveCount(t *testing.T) {
+	path := writeConfig(t, `{"topic:t": {"Subscriptions": {"q": {"RedrivePolicy": {"deadLetterTargetArn": "dead", "maxReceiveCount": 3}}}}}`)
+	assert.Contains(t, fail(t, 2, "-addr", "127.0.0.1:0", "-relaxed", "-config", path), "belongs to the queue")
+}
+
 func TestAcknowledgedPublishesSurviveAKill(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "queues.db")
 	cmd := exec.CommandContext(t.Context(), build(t), "-addr", "127.0.0.1:0", "-data", file, "-config", writeConfig(t, `{
