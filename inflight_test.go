@@ -101,6 +101,16 @@ func TestFIFOHandleExpiresWithTimeout(t *testing.T) {
 	}
 }
 
+// Rule 7.10.
+func TestFIFOHandleExpiresWithATimeoutOfZero(t *testing.T) {
+	q := newFIFOQueue(t, memsqs.Config{})
+	send(t, q, "a")
+	m := receiveOne(t, q)
+	changeVisibility(t, q, m, 0)
+	requireRefused(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, time.Minute), memsqs.ErrReceiptHandleExpired)
+	receiveAll(t, q, "a")
+}
+
 // Rule 8.6.
 func TestFIFOHandleExpiresAtOnce(t *testing.T) {
 	for name, call := range handleCalls {

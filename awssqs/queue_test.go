@@ -179,6 +179,21 @@ func TestQueueAnswersAsInTheProcess(t *testing.T) {
 			s.delete(s.handles[1], "", "garbage")
 			s.change(minute, s.handles[1])
 		}},
+		"a timeout cannot end more than 12 hours after the receive": {run: func(s *script) {
+			s.send(memsqs.SendInput{Body: "a"})
+			s.receive(memsqs.ReceiveInput{VisibilityTimeout: new(12*time.Hour + second)})
+			s.receive(all)
+			time.Sleep(second)
+			s.change(12*time.Hour, s.handles...)
+		}},
+		"a FIFO handle expires": {fifo: true, run: func(s *script) {
+			s.send(memsqs.SendInput{Body: "a", GroupID: "g", DeduplicationID: "a"})
+			s.receive(all)
+			time.Sleep(minute)
+			s.change(minute, s.handles[0])
+			s.receive(all)
+			require.ErrorIs(s.t, s.q.ChangeVisibility(s.t.Context(), s.handles[0], minute), memsqs.ErrReceiptHandleExpired)
+		}},
 		"single messages and whole batches are refused": {cfg: memsqs.Config{MaxMessageSize: 1024}, run: func(s *script) {
 			bad := []memsqs.SendInput{
 				{Body: ""}, {Body: "\x00"}, {Body: "\xff"}, {Body: strings.Repeat("x", 1025)}, {Body: "x", Delay: new(16 * minute)},

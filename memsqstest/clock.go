@@ -159,7 +159,8 @@ func (e *Endpoint) wait(t testing.TB, within time.Duration, done func() bool) bo
 		}
 		limit := stall + time.Duration(e.handlerTime.Load())
 		if time.Since(changed) > limit {
-			t.Logf("no message has changed for %v of real time, so the test does not wait any longer", limit)
+			t.Logf("no message has changed for %v of real time, so the test does not wait any longer; "+
+				"if a handler is slow, or stops at a breakpoint, raise ServeOptions.HandlerTime", limit)
 			return false
 		}
 		time.Sleep(tick)

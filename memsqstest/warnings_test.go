@@ -148,6 +148,19 @@ func TestFloodAfterWatchIsOnlyPrinted(t *testing.T) {
 	require.Contains(t, host.output.String(), "warning: "+floodWarning)
 }
 
+func TestWatchChecksTheWaitTimesOfItsOwnCallsOnly(t *testing.T) {
+	host, test := &recorder{TB: t}, &recorder{TB: t}
+	q, call := onEndpoint(host)
+	watched := memsqstest.Watch(test, q)
+	untilWarning(t, q, host, func() { call("ReceiveMessage") })
+	watched.CheckWarnings()
+	require.False(t, test.failed, test.output.String())
+	untilWarning(t, watched, test, func() { watched.Receive(t.Context(), memsqs.ReceiveInput{}) })
+	test.cleanUp()
+	host.cleanUp()
+	require.Contains(t, test.output.String(), "had no messages and no wait time")
+}
+
 func TestFloodCountsEachMessageSeparately(t *testing.T) {
 	// Each call makes no progress, and is about the message with the given receipt handle.
 	for name, fruitless := range map[string]func(q *memsqstest.Queue, call request, handle string){

@@ -125,6 +125,62 @@ func TestWaitOutlastsADailyQuotaOnlyWithAPause(t *testing.T) {
 	assert.Zero(t, deadLetters)
 }
 
+func TestRestartForgetsTheCountOfARate(t *testing.T) {
+	callsInADay := func(t *testing.T, rate pubsub.Rate) (calls int) {
+		memsqstest.Test(t, func(t *testing.T) {
+			jobs, _ := inMemory(t)
+			for range 300 {
+				require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}))
+			}
+			for _, untilStop := range []time.Duration{90 * time.Minute, 22 * time.Hour} {
+				c := newConsumer(jobs)
+				c.Handler = func(context.Context, memsqs.Message) error { return nil }
+				c.Rate = rate
+				ctx, cancel := context.WithTimeout(t.Context(), untilStop)
+				require.NoError(t, c.Run(ctx))
+				cancel()
+			}
+			calls = 300 - jobs.Stats().Messages
+		})
+		return calls
+	}
+	assert.Equal(t, 2*95, callsInADay(t, pubsub.Rate{Messages: 95, Per: 24 * time.Hour}))
+	assert.Equal(t, 89, callsInADay(t, pubsub.Rate{Messages: 1, Per: 16 * time.Minute}))
+}
+
+// The service refuses a job for five seconds. Then it accepts a call, and answers five seconds later.
+func TestOnlyAHandlerTimeoutCancelsAnAcceptedCall(t *testing.T) {
+	const timeout = 10 * time.Second
+	acceptedCalls := func(t *testing.T, handlerTimeout time.Duration) (accepted int) {
+		memsqstest.Test(t, func(t *testing.T) {
+			jobs, _ := inMemory(t)
+			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}))
+			start := time.Now()
+			c := newConsumer(jobs)
+			c.HandlerTimeout = handlerTimeout
+			c.Handler = func(ctx context.Context, _ memsqs.Message) error {
+				ctx, cancel := context.WithTimeout(ctx, timeout)
+				defer cancel()
+				if time.Since(start) < 5*time.Second {
+					return errTooMany
+				}
+				accepted++
+				select {
+				case <-time.After(timeout / 2):
+					return nil
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			}
+			waitWhenThrottled(c, isTooMany)
+			require.NoError(t, c.Drain(t.Context()))
+		})
+		return accepted
+	}
+	assert.Equal(t, 2, acceptedCalls(t, timeout))
+	assert.Equal(t, 1, acceptedCalls(t, 0), "each call has only its own timeout")
+}
+
 func TestRetryAfterLosesABacklogToALimit(t *testing.T) {
 	deadLetters, _ := drainThrough(t, limit{calls: 100, per: time.Minute}, 1000, func(c *pubsub.Consumer) {
 		handle := c.Handler
