@@ -46,7 +46,8 @@ func (s *Store) backup(ctx context.Context, to string) error {
 		}
 	}
 	// The copy is read through the store's path, which may lead to another file by now. An idle store
-	// has not noticed that, so check the files before the copy, and again after it.
+	// has not noticed that, so check the files before the copy, and again after it. Like a write,
+	// Backup misses one case: a file that is not a backup has been written into the store's own file.
 	if _, err := s.db.files.check(); err != nil {
 		return err
 	}

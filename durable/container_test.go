@@ -101,6 +101,8 @@ func TestEveryConnectionKeepsTemporaryDataInMemory(t *testing.T) {
 	})
 }
 
+// This test passes even without the setting temp_store. It guards against a later need for a
+// temporary file, such as the VACUUM in database.allowShrinking.
 func TestMigrationBackupAndRestoreNeedNoTemporaryFile(t *testing.T) {
 	withoutTemporaryFiles(t, func(string) {
 		path := crash(t, "testdata/format1/killed.db")
@@ -149,7 +151,7 @@ func TestErrorForAPlainDumpNamesTMPDIR(t *testing.T) {
 		dumpedStore(t, path)
 		shell(t, path, "sqlite3 queues.db .dump | sqlite3 queues.db.dump")
 		_, err := Open(path+".dump", Options{})
-		require.ErrorContains(t, err, "set TMPDIR")
+		require.ErrorContains(t, err, "TMPDIR, which must be writable")
 		require.Equal(t, "3\n", shell(t, path, "sqlite3 queues.db.dump 'SELECT count(*) FROM backlog'"))
 	})
 }

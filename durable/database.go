@@ -134,7 +134,7 @@ func (d *database) allowShrinking(format int64) error {
 	}
 	if err := d.exec("VACUUM"); err != nil {
 		return fmt.Errorf("rebuilding a file that was restored from a dump: %w; "+
-			"this needs a temporary copy, so set TMPDIR to a writable folder with room for the file", err)
+			"make room for a copy of the file both in its own folder and in TMPDIR, which must be writable", err)
 	}
 	return d.set(tempInMemory)
 }

@@ -41,8 +41,8 @@
 //   - Messages stay in memory as well. For a backlog that is larger than memory, set BodyCache in
 //     [Options].
 //   - Only one process can have the file open. In another process, [Open] returns [ErrInUse].
-//   - The file must be on a local disk, not on a network file system. Its folder must be writable,
-//     and the store needs no other writable place.
+//   - The file must be on a local disk, not on a network file system. Its folder must be writable.
+//     The store needs no other writable place, except to rebuild a file restored from a plain dump.
 //   - When the disk is nearly full, sends return [memsqs.ErrQueueFull], but the queues can still be
 //     drained.
 //   - A dead-letter queue must be in the same store as its source queue.

@@ -58,7 +58,7 @@ var backoff = pubsub.Exponential(50*time.Millisecond, maxBackoff)
 //
 // The four seconds hold only if the driver and the queues obey their contexts. On a dead
 // connection, lib/pq does not, so Run stays in that call until the operating system gives up, even
-// during a shutdown. Run logs a warning about a call that has outlived its timeout.
+// during a shutdown. If such a call holds up messages, Run logs a warning.
 //
 // Several processes can call Run, but only one at a time sends to each queue: the one that holds
 // the queue's lease. If Run has to wait for a lease when it starts, it logs that once.
@@ -171,6 +171,9 @@ func (b *Box) poll(ctx context.Context, due map[string]signal) (time.Duration, e
 // startStep returns the context for one step of Run. It is like context.WithTimeout, but logs a
 // warning if the caller has not called cancel soon after the timeout. Run does not abandon a call
 // that hangs, because that would need a goroutine for each statement.
+//
+// The statements of prune and watchUnserved hold up no message, so they have neither a timeout nor
+// this warning.
 func (b *Box) startStep(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	warning := time.AfterFunc(timeout+hungAfter, func() {
