@@ -127,8 +127,8 @@ func (d *database) allowShrinking(format int64) error {
 	if err := d.exec("PRAGMA auto_vacuum = 2"); err != nil || !fromDump {
 		return err
 	}
-	// A file that has tables but no auto_vacuum gets the new mode only through VACUUM. That makes a
-	// temporary copy of the whole file, which may be too large for memory.
+	// A file that has tables but no auto_vacuum gets the new mode only through VACUUM, which makes a
+	// temporary copy of the whole file. The copy may be too large for memory.
 	if err := d.set(tempInFiles); err != nil {
 		return err
 	}

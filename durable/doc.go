@@ -52,7 +52,7 @@
 //
 // You can read the file with the sqlite3 command while the program runs, but do not change it. For
 // a backup, call [Store.Backup]. A plain copy of the file lacks the latest changes, which are in
-// its write-ahead log (WAL), and a copy of both files can be damaged because they change during the
+// its write-ahead log (WAL). A copy of both files can be damaged, because they change during the
 // copy. Other uses of the files have these effects:
 //
 //   - A write by another program usually fails with "database is locked". If the write gets
