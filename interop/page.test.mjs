@@ -70,7 +70,7 @@ async function check(name) {
   for (const [look, width] of [["narrow", 360], ["dark", 1060], ["wide", 1280]]) {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme: look === "dark" ? "dark" : "light" });
-    if (process.env.MEMSQS_SCREENSHOTS) await page.screenshot({ path: join(process.env.MEMSQS_SCREENSHOTS, `${name}-${look}.png`), caret: "initial" });
+    if (process.env.MEMSQS_SCREENSHOTS) await page.screenshot({ path: join(process.env.MEMSQS_SCREENSHOTS, `${name}-${look}.png`), caret: "initial", fullPage: look === "narrow" });
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name}, ${look}`);
     if (look === "narrow") continue; // axe-core is slow
     const { violations, passes } = await page.evaluate("axe.run({ preload: false, resultTypes: ['violations'] })");
@@ -317,7 +317,7 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   assert.match(await rows().first().innerText(), new RegExp(`no such mailbox\\s+${ids[0]}\\s+invoice\\s+mail\\s`));
   await check("dead-letters");
 
-  await rows().first().getByRole("link").click();
+  await rows().first().locator(".body a").click();
   await sees("The message is a dead letter.");
   await check("dead-letter");
   await click("Retry now");
@@ -336,6 +336,7 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   await follow("template <b> is missing");
   await page.getByLabel("Select this page").check();
   await menu("Delete selected…");
+  await sees("You have selected 2.");
   await check("selected");
   await click("Delete the selected messages");
   await sees("2 messages deleted.");
@@ -354,6 +355,57 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
     await page.goto(`${service.url}/?queue=${queue}`);
     assert.deepEqual((await page.locator("td.body a").allTextContents()).map((body) => JSON.parse(body).order), orders);
   }
+});
+
+test("people retry exactly one kind, and delete exactly one group", async (t) => {
+  const service = await startService(t, "-dead-letters", "20000");
+  const other = 'mail & "請求書"';
+  const choose = async (column, name) => {
+    await page.locator(`[data-label=${column}]`).getByRole("link", { name, exact: true }).first().click();
+    await page.waitForLoadState();
+  };
+  const filters = async () => (await page.locator(".filters span").allTextContents()).join(", ");
+  const total = async (query) => {
+    await page.goto(`${service.url}/?${new URLSearchParams(query)}`);
+    return Number((await page.locator("summary", { hasText: "in this list" }).allTextContents()).join().replace(/\D/g, ""));
+  };
+
+  await page.goto(`${service.url}/?queue=jobs-dead`);
+  await choose("Kind", "mail");
+  await follow("Next →");
+  await refresh();
+  await menu("All 10 000 in this list…");
+  await sees("Change the 10 000 messages of the queue “jobs-dead” of the kind “mail”.");
+  await check("one-kind");
+  await click("Retry them all");
+  await sees("10 000 messages retried. The action covered only messages of the kind “mail”.");
+  assert.equal(await filters(), "Kind “mail”");
+  assert.deepEqual([await total({ queue: "jobs" }), await total({ queue: "jobs", kind: "mail" })], [10_000, 10_000]);
+
+  await page.goto(`${service.url}/?queue=jobs-dead`);
+  await choose("Kind", other);
+  await choose("Group", "customer-17");
+  await follow("no database and no cache");
+  await search("webmail");
+  await page.reload();
+  await refresh();
+  assert.equal(await filters(), `Kind “${other}”, Group “customer-17”, Reason “no database\nand no cache”, Contains “webmail”`);
+  await menu("All 25 in this list…");
+  await check("all-filters");
+  await page.keyboard.press("Escape");
+  await follow("Reason “no database and no cache” Clear");
+  await follow("Contains “webmail” Clear");
+  await follow(`Kind “${other}” Clear`);
+  await menu("Purge…");
+  await page.locator("#purge-scope").getByText("This action ignores the filters of the list.").waitFor();
+  await page.keyboard.press("Escape");
+  await menu("All 50 in this list…");
+  await click("Delete them all");
+  await sees("50 messages deleted.");
+  await check("one-group-deleted");
+  const left = [];
+  for (const group of ["", "customer-17", "customer-170"]) left.push(await total({ queue: "jobs-dead", group }));
+  assert.deepEqual(left, [9950, 0, 50]);
 });
 
 test("the first page shows the rows of outboxes", async (t) => {

@@ -38,7 +38,7 @@ type move struct {
 }
 
 // retryOrDelete retries or deletes the messages with the given ids. Without ids, it acts on all
-// messages that match the filter in the request's URL.
+// messages that match v.Filter.
 func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
 	ctx := r.Context()
 	q := v.Queue
@@ -47,7 +47,6 @@ func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
 		return err
 	}
 	b := &bulk{queue: q, to: to}
-	filter := newFilter(r.URL.Query())
 	missing := make(map[string]bool)
 	for _, id := range ids {
 		missing[id] = true
@@ -56,7 +55,7 @@ func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
 	for m := range memsqs.Browse(q.AnyQueue) {
 		chosen := missing[m.ID]
 		if len(ids) == 0 {
-			chosen, err = filter.matches(q, &m)
+			chosen, err = v.Filter.matches(q, &m)
 		} else if len(missing) == 0 {
 			break
 		}
@@ -103,6 +102,7 @@ func (v *view) retryOrDelete(r *http.Request, retry bool, ids []string) error {
 	}
 	if b.done > 0 || err == nil {
 		v.Done = fmt.Sprintf("%s %s.", plural(b.done, "message"), verb)
+		v.Scoped = len(ids) == 0 && v.Filter.IsSet()
 	}
 	return err
 }

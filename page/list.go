@@ -30,6 +30,10 @@ func (v *view) list(ctx context.Context, query url.Values, queues ...*queue) *li
 	if len(queues) == 1 {
 		l.Queue = queues[0]
 	}
+	if l.Show == "events" { // they have no kind and no reason, so the page must not claim such a filter
+		l.Kind = ""
+		l.Reason = ""
+	}
 	for _, q := range queues {
 		if l.Show == "events" {
 			l.addEvents(q)
@@ -54,7 +58,7 @@ func (l *list) addEvents(q *queue) {
 	// same message. noBody maps a message id to the indexes in l.Events that still need a body.
 	noBody := make(map[string][]int)
 	l.Since = r.each(func(e *event) bool {
-		if l.search.inFields(string(e.Kind), e.To, e.ID, e.NewID, e.GroupID, e.Body, e.Error) && l.add(0) {
+		if l.matchesEvent(e) && l.add(0) {
 			noBody[e.ID] = append(noBody[e.ID], len(l.Events))
 			l.Events = append(l.Events, queueEvent{*e, q})
 			l.HasGroups = l.HasGroups || e.GroupID != ""
@@ -73,7 +77,7 @@ func (l *list) addMessages(ctx context.Context, q *queue) error {
 	// If the queue's Stats already have the number of matches, stop reading at the end of this
 	// page.
 	total, known := q.counts()[l.Show]
-	known = known && l.Find == "" && l.Reason == ""
+	known = known && !l.Narrows()
 	first := len(l.Messages)
 	for m := range memsqs.Browse(q.AnyQueue) {
 		if known && (l.next > 0 || l.Total == total) {
@@ -114,10 +118,15 @@ type tab struct {
 }
 
 // Tab returns a tab with the given name. The tab links to the list that has the given value of
-// filter.Show.
+// filter.Show. It ends a search, but keeps the other filters if they apply to that list.
 func (l *list) Tab(show, name string) tab {
-	t := tab{Name: name, Link: link(nil, "queue", l.Queue.Key, "show", show), Current: l.Show == show}
-	if n, ok := l.Queue.counts()[show]; ok {
+	changes := []string{"show", show, "find", ""}
+	if show == "events" {
+		changes = append(changes, "kind", "", "reason", "")
+	}
+	t := tab{Name: name, Link: l.ListLink(l.Queue, changes...), Current: l.Show == show}
+	n, counted := l.Queue.counts()[show]
+	if counted && !l.HasChoice() { // the queue's counts are not those of a filtered list
 		t.Count = count(n)
 	}
 	return t

@@ -51,6 +51,8 @@ func backlog(t testing.TB, n int) (h Handler, views map[string]string) {
 		"last page": "queue=q.fifo&show=delayed&from=" + strconv.Itoa(n-perPage),
 		"failing":   "queue=q.fifo&show=failing",
 		"reason":    "queue=q.fifo&reason=none",
+		"kind":      "queue=q.fifo&kind=invoice",
+		"group":     "queue=q.fifo&group=99",
 		"events":    "queue=q.fifo&show=events",
 		"search":    "find=99%7D",
 		"message":   "queue=q.fifo&message=" + last.MessageID,

@@ -95,10 +95,7 @@ func (m *message) Preview(most int) string {
 }
 
 // Kind returns the kind of a typed message, or "".
-func (m *message) Kind() string {
-	kind, _ := m.Attribute(pubsub.KindAttribute)
-	return kind.StringValue
-}
+func (m *message) Kind() string { return kindOf(&m.Summary) }
 
 // Reason returns why the message is a dead letter, or "" if it is not one.
 func (m *message) Reason() string { return m.Queue.reason(&m.Summary) }
@@ -252,7 +249,10 @@ func levels(text string) int {
 }
 
 // An attribute is a message attribute, formatted for display.
-type attribute struct{ Name, Type, Value string }
+type attribute struct {
+	Name, Type, Value string
+	Link              string // for the kind, the URL of all messages of that kind; otherwise ""
+}
 
 // AttributeList returns the attributes, sorted by name.
 func (m *detail) AttributeList() []attribute {
@@ -266,7 +266,11 @@ func (m *detail) AttributeList() []attribute {
 				value += fmt.Sprintf(" … (%s bytes)", count(n))
 			}
 		}
-		all = append(all, attribute{name, a.DataType, value})
+		shown := attribute{Name: name, Type: a.DataType, Value: value}
+		if name == pubsub.KindAttribute {
+			shown.Link = new(filter).KindLink(m.Queue, a.StringValue)
+		}
+		all = append(all, shown)
 	}
 	return all
 }

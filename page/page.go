@@ -10,6 +10,14 @@
 //
 // The dashboard works in every current browser, and makes no requests to other hosts.
 //
+// # Filters
+//
+// A click on a kind or a group lists the messages with exactly that kind or group, whereas a search
+// finds its text anywhere in a message. These filters combine with each other, with the reason of a
+// dead letter, and with the tabs. The actions under "All … in this list" change only the messages
+// that match them all. "Purge" and "Redrive" ignore the filters. No list has the jobs that are still
+// in an outbox.
+//
 // # Errors and dead letters
 //
 // The errors of failed attempts come from a pubsub.Consumer in the same process. If the Consumer
@@ -107,6 +115,7 @@ type view struct {
 
 	// These fields report the result of an action.
 	Done   string
+	Scoped bool // the action has covered the messages that match Filter
 	Failed string
 	Reason *memsqs.Explanation // the answer to "Why does my receive return nothing?"
 
@@ -115,6 +124,7 @@ type view struct {
 	List     *list      // the messages or events to list, or nil
 	Overview *overview  // the overview, or nil on other pages
 	Query    url.Values
+	Filter   *filter    // the filter in Query, even if the page has no List
 	Message  *detail    // the message to show on its own page, or nil
 	Draft    url.Values // the values with which to fill the Send form, or nil
 }
@@ -154,13 +164,14 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	query := r.URL.Query()
+	query := queryOf(r.URL)
 	if name := query.Get("file"); name == "page.css" || name == "page.js" {
 		http.ServeFileFS(w, r, files, name)
 		return
 	}
 
 	v := &view{ReadOnly: h.ReadOnly, Fail: h.Fail, Operations: operations, Queues: h.load(), Outboxes: h.Outboxes, Query: query}
+	v.Filter = new(newFilter(query))
 	v.Queue = v.queue(query.Get("queue"))
 	if v.Queue == nil && query.Has("queue") {
 		v.Failed = fmt.Sprintf("there is no queue %q", query.Get("queue"))
@@ -193,7 +204,7 @@ func (v *view) fill(r *http.Request) {
 		v.Clock = new(clock.Now())
 	}
 	refresh := r.Header.Get(refreshHeader) != ""
-	searching := newFilter(query).Find != ""
+	searching := v.Filter.Find != ""
 	switch id := messageID(r); {
 	case v.Queue != nil && id != "":
 		v.Message = v.detail(id)

@@ -66,6 +66,14 @@ document.addEventListener("change", ({ target }) => {
   else if (all) all.checked = boxes.every((box) => box.checked);
 });
 
+// The confirmation of "Delete selected…" says how many messages are selected.
+for (const type of ["change", "click"]) {
+  document.addEventListener(type, () => {
+    const note = document.getElementById("selected");
+    if (note) note.textContent = `You have selected ${document.querySelectorAll("[name=id]:checked").length}.`;
+  });
+}
+
 document.addEventListener("keydown", (event) => {
   const menu = document.querySelector("details[open]");
   if (event.key === "Escape" && menu) {

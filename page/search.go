@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode"
@@ -96,43 +95,4 @@ func normalize(dst []byte, text string) []byte {
 		}
 	}
 	return dst
-}
-
-// A filter selects the messages for a list, and for an action on all messages in that list.
-type filter struct {
-	Show   string // "", "visible", "inflight", "retrying", "delayed", "failing" or "events"
-	Reason string // the reason or pattern that dead letters must have, or ""
-	Find   string
-	search *search
-	buffer []byte // reused for the results of the function pattern
-}
-
-func newFilter(query url.Values) filter {
-	find := strings.TrimSpace(query.Get("find"))
-	return filter{Show: query.Get("show"), Reason: query.Get("reason"), Find: find, search: newSearch(find)}
-}
-
-// matches reports whether m, a message of q, passes the filter.
-func (f *filter) matches(q *queue, m *memsqs.Summary) (bool, error) {
-	shown := true
-	switch f.Show {
-	case "visible":
-		shown = m.State == memsqs.Visible
-	case "inflight":
-		shown = isHeld(m)
-	case "retrying":
-		shown = inBackoff(m)
-	case "delayed":
-		shown = m.State == memsqs.Delayed
-	case "failing":
-		shown = m.ReceiveCount >= manyReceives || m.Failure.Error != ""
-	}
-	if shown && f.Reason != "" && q.reason(m) != f.Reason {
-		f.buffer = pattern(f.buffer, q.reason(m))
-		shown = string(f.buffer) == f.Reason
-	}
-	if !shown {
-		return false, nil
-	}
-	return f.search.inMessage(m)
 }

@@ -47,6 +47,7 @@ func main() {
 	file := flag.String("file", "", "the `path` of the store")
 	consume := flag.Bool("consume", true, "handle the jobs")
 	backlog := flag.Int("backlog", 0, "add a queue with `n` small messages, and one with large bodies in the file")
+	deadLetters := flag.Int("dead-letters", 0, "add the queue jobs, and `n` dead letters of it")
 	withOutboxes := flag.Bool("outboxes", false, "add an outbox with rows, and one whose database is locked")
 	flag.Parse()
 
@@ -65,6 +66,9 @@ func main() {
 			must(large.Send(ctx, memsqs.SendInput{Body: fmt.Sprint("order ", i, strings.Repeat(".", 100_000))}))
 		}
 		queues = append(queues, small, large)
+	}
+	if *deadLetters > 0 {
+		queues = append(queues, incident(ctx, *deadLetters)...)
 	}
 	page.Record(mail)
 	page.Record(dead)
@@ -99,6 +103,26 @@ func main() {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	fmt.Printf("http://%s\n", listener.Addr())
 	log.Fatal(http.Serve(listener, nil))
+}
+
+// incident returns a queue and its dead-letter queue with n dead letters. They have two kinds, 200
+// groups and two reasons, and a search for any of those would find too much.
+func incident(ctx context.Context, n int) []memsqs.AnyQueue {
+	dead := must(memsqs.NewQueue(memsqs.Config{Name: "jobs-dead"}))
+	jobs := must(memsqs.NewQueue(memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 1}))
+	kinds := []pubsub.Kind[string]{"mail", `mail & "請求書"`}
+	reasons := []string{"no database\nand no cache", "no database"}
+	for i := range n {
+		in := must(kinds[i%2].Message(fmt.Sprintf("order %d of ada@webmail.example", i)))
+		in.GroupID = fmt.Sprint("customer-", i/4%200)
+		must(jobs.Send(ctx, in))
+		m := must(jobs.Receive(ctx, memsqs.ReceiveInput{}))[0]
+		m.Attributes[pubsub.DeadLetterReason] = memsqs.Attribute{DataType: "String", StringValue: reasons[i/2%2]}
+		if err := jobs.MoveToDeadLetterQueue(ctx, m.ReceiptHandle, nil, m.Attributes); err != nil {
+			log.Fatal(err)
+		}
+	}
+	return []memsqs.AnyQueue{jobs, dead}
 }
 
 // outboxes returns two outboxes for the dashboard. "shop" has a scheduled job, a cron job and a row
