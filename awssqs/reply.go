@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -87,7 +88,7 @@ func (q *Queue) judge(r *reply, bodyFits bool, err error) error {
 	case err == nil && r.status == http.StatusOK && bodyFits:
 		return nil
 	case err == nil || lacksCode(err):
-		return &unconfirmedError{q.Name(), fmt.Sprintf("status %d, %q", r.status, r.start), err}
+		return &unconfirmedError{q.Name(), fmt.Sprintf("status %d, %q", r.status, r.excerpt()), err}
 	}
 	return q.wrap(err)
 }
@@ -110,6 +111,19 @@ type reply struct {
 
 // maxStart is how many bytes of the body a reply keeps, to check them and to quote them in errors.
 const maxStart = 200
+
+// beforeMessages matches a text that precedes the messages in the reply to a receive. The SDK speaks
+// only the JSON protocol, but an old server can answer in the Query protocol, with XML or JSON.
+var beforeMessages = regexp.MustCompile(`"Messages"|ReceiveMessageRes(ponse|ult)`)
+
+// excerpt returns the start of the body, for the text of an error. It ends before any received
+// messages, because their contents must not reach a log.
+func (r *reply) excerpt() []byte {
+	if found := beforeMessages.FindIndex(r.start); found != nil {
+		return r.start[:found[1]]
+	}
+	return r.start
+}
 
 // isObject reports whether the body starts like a JSON object. The SDK checks the rest of the body.
 func (r *reply) isObject() bool { return bytes.HasPrefix(r.start, []byte("{")) }

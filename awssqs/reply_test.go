@@ -109,6 +109,24 @@ func TestErrorQuotesTheStartOfAStrangeReply(t *testing.T) {
 	}
 }
 
+func TestErrorQuotesNoReceivedMessage(t *testing.T) {
+	const xml = `<ReceiveMessageResponse><ReceiveMessageResult><Message><Body>pin=7741</Body></Message></ReceiveMessageResult></ReceiveMessageResponse>`
+	for name, reply := range map[string]canned{
+		"JSON, cut short":       {200, `{"Messages":[{"Body":"pin=7741`},
+		"JSON, attribute first": {200, `{ "Messages": [{"MessageAttributes": {"a": {"StringValue": "pin=7741"`},
+		"JSON, wrong status":    {206, `{"Messages":[{"Body":"pin=7741"}]}`},
+		"XML":                   {200, `<?xml version="1.0"?>` + xml},
+		"XML, cut short":        {200, xml[:80]},
+		"Query as JSON":         {200, `{"ReceiveMessageResponse":{"ReceiveMessageResult":{"messages":[{"Body":"pin=7741`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := through(reply, "orders").Receive(t.Context(), memsqs.ReceiveInput{})
+			require.ErrorContains(t, err, fmt.Sprintf("does not confirm the call: status %d, \"%c", reply.status, reply.body[0]))
+			require.NotContains(t, err.Error(), "7741")
+		})
+	}
+}
+
 func TestStatus413RefusesOnlyASend(t *testing.T) {
 	refusals := map[string]error{"Send": memsqs.ErrInvalidParameterValue, "SendBatch": memsqs.ErrBatchTooLong}
 	for _, body := range []string{"HTTP content length exceeded 1662976 bytes.", ""} {
