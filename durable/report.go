@@ -78,7 +78,7 @@ func (s *Store) logStart(r *startReport) {
 	s.logSuspects(r)
 }
 
-// mostNamed is how many suspects the log names when a queue is opened.
+// mostNamed is how many suspects or unopened queues the log names at a time.
 const mostNamed = 10
 
 // logSuspects names the messages that may have caused the latest crash. If there are too many, it
@@ -98,6 +98,46 @@ func (s *Store) logSuspects(r *startReport) {
 		s.logger().Warn("durable: more messages may have caused the crash than the log names",
 			"queue", r.queue, "messages", len(all)-mostNamed, "dead_letters", max(0, len(r.deadLetters)-mostNamed))
 	}
+}
+
+// unopenedAfter is how long a program has to open its queues before logUnopened runs.
+const unopenedAfter = time.Minute
+
+// unopened returns the sorted names of the queues that have messages and that this Store has never
+// opened, and the number of those messages. A closed store has no such queues.
+func (s *Store) unopened() (names []string, messages int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, 0
+	}
+	for _, q := range s.queues {
+		if q.open == nil && q.messages > 0 {
+			names = append(names, q.name)
+			messages += q.messages
+		}
+	}
+	slices.Sort(names)
+	return names, messages
+}
+
+// logUnopened warns of messages that a rename or a rollback has left behind. The memsqs server has
+// a warning of its own, and drops this one by its text. No lock of the store may be held.
+func (s *Store) logUnopened() {
+	names, messages := s.unopened()
+	if messages > 0 {
+		s.logger().Warn("durable: messages wait in queues that the program has not opened",
+			"names", names[:min(len(names), mostNamed)], "queues", len(names), "messages", messages,
+			"cure", "open these queues, and handle or move their messages")
+	}
+}
+
+// slowAfter is how long a write can run before logSlowWrite runs.
+const slowAfter = 10 * time.Second
+
+func (s *Store) logSlowWrite() {
+	s.logger().Warn("durable: a write has not ended; the disk is slow or hangs, or the write waits for another user of the file",
+		"after", slowAfter)
 }
 
 // logKeptDeleted logs that the store has deleted the given number of kept messages (see

@@ -4,9 +4,13 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"os"
+	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -398,4 +402,97 @@ func TestStartAndDeletionAreLoggedWithoutLocks(t *testing.T) {
 	openIn(t, s, cfg)
 	clock.Advance(day)
 	requireLines(t, log, stillKeptFor(3, "24h0m0s"), []string{interruptedLine}, keptDeleted(3))
+}
+
+func TestUnopenedQueuesAreLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		s := openStore(t, path, Options{noSync: true})
+		openIn(t, s, memsqs.Config{Name: "empty"})
+		for _, name := range []string{"late", "closed", "removed", "exports", "exports.fifo"} {
+			send(t, openIn(t, s, memsqs.Config{Name: name}), "a", "b")
+		}
+		for i := range mostNamed {
+			send(t, openIn(t, s, memsqs.Config{Name: fmt.Sprint("t", i)}), "a")
+		}
+		require.NoError(t, s.Close())
+
+		var log logBuffer
+		s = openStore(t, path, Options{noSync: true, Logger: log.logger()})
+		openIn(t, s, memsqs.Config{Name: "closed"}).Close()
+		require.NoError(t, s.Remove("removed"))
+		time.Sleep(59 * time.Second)
+		openIn(t, s, memsqs.Config{Name: "late"})
+		require.Empty(t, log.String())
+		time.Sleep(2 * time.Second)
+		warning := []string{"level=WARN", "has not opened", `names="[exports exports.fifo t0 t1 t2 t3 t4 t5 t6 t7]" queues=12 messages=14`}
+		requireLines(t, log.String(), warning)
+		time.Sleep(time.Hour)
+		requireLines(t, log.String(), warning)
+	})
+}
+
+func TestOpenedQueuesAreNotLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logBuffer
+		path := newPath(t)
+		for range 2 {
+			s, q := openOrders(t, path, Options{Logger: log.logger()})
+			send(t, q, "a")
+			time.Sleep(time.Hour)
+			require.NoError(t, s.Close())
+		}
+		require.Empty(t, log.String())
+	})
+}
+
+// The timer would keep the store in memory, with all its messages.
+func TestCloseStopsTheTimerForUnopenedQueues(t *testing.T) {
+	s, err := Open(oldBacklog(t, 1), Options{})
+	require.NoError(t, err)
+	require.NoError(t, s.Close())
+	closed := weak.Make(s)
+	require.Eventually(t, func() bool {
+		runtime.GC()
+		return closed.Value() == nil
+	}, unopenedAfter/2, time.Millisecond)
+}
+
+func TestSlowWriteIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logBuffer
+		s, q := openOrders(t, newPath(t), Options{Logger: log.logger()})
+		send(t, q, "a", "b")
+		msgs := receive(t, q)
+		// deleteOnSlowDisk returns while the write of a delete hangs. Each write asks for the free space.
+		deleteOnSlowDisk := func(m memsqs.Message) (thaw func()) {
+			thawed := make(chan struct{})
+			s.db.volume.latest = room{}
+			s.db.volume.diskSpace = func(f *os.File) (total, free int64) {
+				<-thawed
+				return diskSpace(f)
+			}
+			deleted := make(chan error)
+			go func() { deleted <- q.Delete(t.Context(), m.ReceiptHandle) }()
+			return func() {
+				close(thawed)
+				require.NoError(t, <-deleted)
+			}
+		}
+		thaw := deleteOnSlowDisk(msgs[0])
+		time.Sleep(9 * time.Second)
+		thaw()
+		time.Sleep(5 * time.Second)
+		require.Empty(t, log.String())
+
+		thaw = deleteOnSlowDisk(msgs[1])
+		time.Sleep(11 * time.Second)
+		first := log.String()
+		time.Sleep(30 * time.Second)
+		err := s.Err()
+		thaw()
+		requireLines(t, first, []string{"level=WARN", "a write has not ended", "queues.db", "after=10s"})
+		require.Equal(t, first, log.String())
+		require.NoError(t, err)
+	})
 }

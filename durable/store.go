@@ -72,6 +72,9 @@ type Options struct {
 	// interrupted, and of a full disk, a failed write or an unsafe mount. It must not use the store
 	// or its queues. Nil means [slog.Default].
 	//
+	// The store warns once of each write that takes ten seconds. A minute after Open, it warns once
+	// if queues have messages but have not been opened, as after a rename or a rollback.
+	//
 	// When messages expire in an open queue, the store logs how many have expired, at most once a
 	// minute. Close logs any that are still unreported. While a pubsub.Consumer runs on the queue,
 	// the Consumer logs the expiries instead.
@@ -88,6 +91,8 @@ type Store struct {
 	path   string
 	db     *database
 	bodies cache
+
+	unopenedTimer *time.Timer // calls logUnopened; nil if the file had no messages at Open
 
 	// The locks are taken in this order: backups, opening, the lock of a memsqs queue, and mu.
 	backups sync.RWMutex // Backup holds a read lock, so that Close waits for the backup
@@ -199,6 +204,9 @@ func Open(path string, opts Options) (*Store, error) {
 	if s.db.files.db.isMountPoint() {
 		s.logger().Error("durable: the file is mounted without its folder, so a crash can lose the latest messages, which are in the -wal file beside it",
 			"cure", "mount the folder, not the file")
+	}
+	if _, messages := s.unopened(); messages > 0 {
+		s.unopenedTimer = time.AfterFunc(unopenedAfter, s.logUnopened)
 	}
 	return s, nil
 }
@@ -412,6 +420,9 @@ func (s *Store) Close() error {
 	s.mu.Unlock()
 	if closed {
 		return s.Err()
+	}
+	if s.unopenedTimer != nil {
+		s.unopenedTimer.Stop()
 	}
 	s.catchUp() // deletes expired messages now, so that they cannot return at the next start
 	s.closeQueues(s.Err())

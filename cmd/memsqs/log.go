@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"strings"
@@ -8,7 +9,27 @@ import (
 
 // newLogger returns the logger of the program.
 func newLogger(w io.Writer, level slog.Level) *slog.Logger {
-	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: replaceCure}))
+	text := slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: replaceCure})
+	return slog.New(withoutUnopened{text})
+}
+
+// withoutUnopened drops the warning of package durable about queues that the program has not
+// opened. The startup output already has that warning, with the flags that serve such a queue.
+type withoutUnopened struct{ slog.Handler }
+
+func (h withoutUnopened) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "durable: messages wait in queues that the program has not opened" {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h withoutUnopened) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return withoutUnopened{h.Handler.WithAttrs(attrs)}
+}
+
+func (h withoutUnopened) WithGroup(name string) slog.Handler {
+	return withoutUnopened{h.Handler.WithGroup(name)}
 }
 
 // replaceCure rewrites the advice that package durable logs about expired messages. The original
