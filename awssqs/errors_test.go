@@ -72,10 +72,11 @@ func TestErrorCodes(t *testing.T) {
 		}))
 		err := awssqs.NewQueue(client, "orders").Purge(t.Context())
 		require.ErrorIs(t, err, cause)
-		_, refused := errors.AsType[*memsqs.Error](err)
+		refusal, refused := errors.AsType[*memsqs.Error](err)
 		require.Equal(t, test.want != nil, refused, test.code)
 		if refused {
 			require.ErrorIs(t, err, test.want)
+			require.ErrorIs(t, refusal.Code, test.want)
 			continue
 		}
 		knows, ok := errors.AsType[retryable](err)

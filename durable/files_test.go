@@ -35,17 +35,43 @@ func TestReadingOwnFilesLosesNothing(t *testing.T) {
 	require.Equal(t, 40, q.Stats().Messages)
 }
 
+// openWithoutLocks returns a queue with the message "a", whose store has lost SQLite's locks.
+func openWithoutLocks(t *testing.T, path string) memsqs.AnyQueue {
+	s, q := openOrders(t, path, Options{})
+	send(t, q, "a")
+	s.db.files.unlockShared() // as on other systems
+	crash(t, path)            // reads the file
+	return q
+}
+
+// If the store has lost its locks, sqlite3 before version 3.51 deletes the WAL, and later versions
+// leave it alone. The store must acknowledge a send only if the WAL is still there.
+func TestReaderOfAnUnlockedFileLosesNothing(t *testing.T) {
+	onlyLinux(t)
+	path := newPath(t)
+	q := openWithoutLocks(t, path)
+	shell(t, path, "sqlite3 queues.db 'SELECT * FROM backlog'")
+	_, walErr := os.Stat(path + "-wal")
+	_, err := q.Send(t.Context(), memsqs.SendInput{Body: "b"})
+	want := []string{"a", "b"}
+	if walErr == nil {
+		require.NoError(t, err)
+	} else {
+		require.ErrorIs(t, err, ErrFailed)
+		want = want[:1]
+	}
+	_, q = openOrders(t, crash(t, path), Options{})
+	require.Subset(t, bodies(receive(t, q)), want) // a failed send may have taken effect too
+}
+
 func TestNoWriteToFileThatIsGone(t *testing.T) {
 	onlyLinux(t)
 	for script, keeps := range map[string]bool{
 		"rm queues.db-wal": true, "rm queues.db-shm": true, "cp queues.db-wal x; mv x queues.db-wal": true,
-		"sqlite3 queues.db 'SELECT * FROM backlog'": true, "rm queues.db": false, ": > queues.db-wal": false,
+		"rm queues.db": false, ": > queues.db-wal": false,
 	} {
 		path := newPath(t)
-		s, q := openOrders(t, path, Options{})
-		send(t, q, "a")
-		s.db.files.unlockShared() // as on other systems
-		crash(t, path)            // reads the file
+		q := openWithoutLocks(t, path)
 		shell(t, path, script)
 		_, err := q.Send(t.Context(), memsqs.SendInput{Body: "b"})
 		require.ErrorIs(t, err, ErrFailed, script)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,31 @@ func moveMessages(ctx context.Context, store *Store, oldName string, to memsqs.A
 		return err
 	}
 	defer old.Close()
+	for m := range memsqs.Browse(old) {
+		if m.State == memsqs.InFlight { // End the backoff, because Redrive would skip the message or wait for it.
+			if err := old.ChangeVisibility(ctx, m.ReceiptHandle(), 0); err != nil {
+				return err
+			}
+		}
+	}
+	_, err = old.Redrive(ctx, to, 0)
+	return err
+}
+
+// moveFIFOMessages is moveMessages, changed as the page says.
+func moveFIFOMessages(ctx context.Context, store *Store, oldName string, to memsqs.AnyQueue) error {
+	old, err := store.FIFOQueue(memsqs.Config{Name: oldName, Retention: memsqs.Forever})
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	for m := range memsqs.Browse(old) {
+		if m.State == memsqs.InFlight { // End the backoff, because Redrive would skip the message or wait for it.
+			if err := old.ChangeVisibility(ctx, m.ReceiptHandle(), 0); err != nil {
+				return err
+			}
+		}
+	}
 	_, err = old.Redrive(ctx, to, 0)
 	return err
 }
@@ -161,6 +187,8 @@ func TestRecipesAreCurrent(t *testing.T) {
 	for _, block := range codeBlocks(page, "go") {
 		require.Contains(t, string(source), strings.ReplaceAll(block, "durable.", ""))
 	}
+	forFIFO := strings.NewReplacer("durable.", "", "moveMessages", "moveFIFOMessages", "store.Queue(", "store.FIFOQueue(")
+	require.Contains(t, string(source), forFIFO.Replace(codeBlocks(page, "go")[1]))
 	require.Len(t, codeBlocks(page, "sh"), 7, "a new recipe needs a test")
 	mod, err := os.ReadFile("go.mod")
 	require.NoError(t, err)
@@ -184,6 +212,68 @@ func TestRecipeDeploy(t *testing.T) {
 	startLoad(t, s, openIn(t, s, memsqs.Config{Name: "other"}))
 	require.NoError(t, moveMessages(t.Context(), s, "orders", renamed))
 	require.Len(t, renamed.Peek(1_000_000), len(l.sent))
+}
+
+func TestRecipeRenameMovesHiddenMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		_, q := openOrders(t, path, Options{})
+		send(t, q, "retrying", "interrupted")
+		require.NoError(t, giveBack(q, receive(t, q)[0].ReceiptHandle, time.Hour, "503"))
+		require.NoError(t, errorOf(q.Send(t.Context(), memsqs.SendInput{Body: "delayed", Delay: new(15 * time.Minute)})))
+
+		s := openStore(t, crash(t, path), Options{})
+		renamed := openIn(t, s, memsqs.Config{Name: "renamed"})
+		require.NoError(t, moveMessages(t.Context(), s, "orders", renamed))
+		msgs := receive(t, renamed)
+		require.Equal(t, []string{"retrying", "interrupted", "delayed"}, bodies(msgs))
+		require.Equal(t, 1, msgs[0].ReceiveCount)
+	})
+}
+
+func TestRecipeRenameDoesNotWaitForAFIFOBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		q := openIn(t, openStore(t, path, Options{}), memsqs.Config{Name: "old.fifo"})
+		for _, body := range []string{"a", "b"} {
+			require.NoError(t, errorOf(q.Send(t.Context(), memsqs.SendInput{Body: body, GroupID: "g", DeduplicationID: body})))
+		}
+		require.NoError(t, giveBack(q, receive(t, q)[0].ReceiptHandle, time.Hour, "503"))
+
+		s := openStore(t, crash(t, path), Options{})
+		renamed := openIn(t, s, memsqs.Config{Name: "new.fifo"})
+		start := time.Now()
+		require.NoError(t, moveFIFOMessages(t.Context(), s, "old.fifo", renamed))
+		require.Zero(t, time.Since(start))
+		require.Equal(t, []string{"a", "b"}, bodies(receive(t, renamed)))
+	})
+}
+
+func TestRecipeRenameForgetsTheSourceOfDeadLetters(t *testing.T) {
+	s, q := openOrders(t, newPath(t), Options{})
+	dead := openIn(t, s, memsqs.Config{Name: "dead"})
+	send(t, q, "a")
+	require.NoError(t, q.MoveToDeadLetterQueue(t.Context(), receive(t, q)[0].ReceiptHandle, dead, nil))
+	dead.Close()
+	renamed := openIn(t, s, memsqs.Config{Name: "renamed"})
+	require.NoError(t, moveMessages(t.Context(), s, "dead", renamed))
+	require.Empty(t, renamed.Peek(1)[0].DeadLetterSource)
+}
+
+func TestRecipeVacuumErasesDeletedMessages(t *testing.T) {
+	path := newPath(t)
+	s, q := openOrders(t, path, Options{})
+	send(t, q, "secret", long("secret"), "kept")
+	for _, m := range receive(t, q)[:2] {
+		require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
+	}
+	require.NoError(t, s.Close())
+	const count = "cat queues.db* | grep -ac secret || true"
+	require.NotEqual(t, "0\n", shell(t, path, count))
+	require.Contains(t, manual(t), "`sqlite3 queues.db VACUUM`")
+	require.Equal(t, "0\n", shell(t, path, "sqlite3 queues.db VACUUM; "+count))
+	_, q = openOrders(t, path, Options{})
+	require.Equal(t, []string{"kept"}, bodies(receive(t, q)))
 }
 
 func TestRecipeLookInside(t *testing.T) {
@@ -256,6 +346,13 @@ func TestRecipeDumpThatFailsKeepsTheOldBackup(t *testing.T) {
 			out := shell(t, path, "echo old > backup.db; ("+script+") 2> /dev/null || echo failed; cat backup.*")
 			require.Equal(t, "failed\nold\n", out)
 		})
+	}
+}
+
+// With -bail, sqlite3 3.52 and 3.53 exit after the SQL of a -cmd, and read no input.
+func TestRecipesDoNotCombineBailAndCmd(t *testing.T) {
+	for _, script := range codeBlocks(manual(t), "sh") {
+		require.NotRegexp(t, `-bail.* -cmd|-cmd.* -bail`, script)
 	}
 }
 

@@ -24,6 +24,7 @@ func TestExponential(t *testing.T) {
 		{time.Second, math.MaxInt64, 1000, math.MaxInt64},
 		{time.Minute, time.Second, 1, time.Second},
 		{0, time.Minute, math.MaxInt, 0},
+		{time.Minute, 0, 3, 0},
 		{-1, time.Minute, 3, 0},
 		{1, 1, 1, 1},
 	} {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,7 +35,7 @@ func TestFailoverUnderLoadLosesNoJob(t *testing.T) {
 	needsCI(t)
 	primary, crash := startServer(t, "")
 	standby, _ := startServer(t, primary.source, "-standby")
-	both := must(url.Parse(primary.source + "&target_session_attrs=read-write"))
+	both := must(url.Parse(primary.source + "&target_session_attrs=read-write&connect_timeout=5"))
 	both.Host += "," + must(url.Parse(standby.source)).Host
 	e, q := open(t, "pgx", both.String()), newQueue()
 	e.db.SetMaxIdleConns(10)
@@ -90,4 +92,18 @@ func TestFailoverUnderLoadLosesNoJob(t *testing.T) {
 	require.NoError(t, standby.db.QueryRow(`SELECT count(*) FROM committed WHERE job <> ALL ($1)`, bodies(q, "")).Scan(&lost))
 	require.Zero(t, lost)
 	t.Logf("the new primary has committed %d jobs", standby.count("committed"))
+}
+
+// A machine that has lost power refuses no connection; it just never answers.
+func TestURLOfTheGuidePassesASilentHost(t *testing.T) {
+	t.Parallel()
+	promoted := onPostgres(t)
+	silent := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer silent.Close()
+	advice := regexp.MustCompile("`(target_session_attrs=[^`]*)`").FindSubmatch(must(os.ReadFile("../../docs/outbox.md")))[1]
+	both := must(url.Parse(promoted.source + "&" + string(advice)))
+	both.Host = silent.Addr().String() + "," + both.Host
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	require.NoError(t, open(t, "pgx", both.String()).db.PingContext(ctx))
 }

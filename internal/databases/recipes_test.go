@@ -35,6 +35,7 @@ import (
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/outbox"
 )
 
@@ -163,4 +164,59 @@ func TestGuideNamesADriverWithoutTheBugOfTheWAL(t *testing.T) {
 	version := make([]int, 3)
 	must(fmt.Sscanf(text, "%d.%d.%d", &version[0], &version[1], &version[2]))
 	assert.GreaterOrEqual(t, slices.Compare(version, []int{3, 51, 3}), 0, text)
+}
+
+// The guide's DELETE removes the chosen jobs while Run is running. It harms no series, no FIFO group
+// and no other namespace, even if it gets the ids of a series and of a refused row.
+func TestGuideDeletesScheduledJobs(t *testing.T) {
+	guide := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/outbox.md"))), -1)
+	find, remove := strings.TrimSuffix(guide[0][1], ";\n"), guide[1][1]
+	job := func(name string) memsqs.SendInput {
+		return memsqs.SendInput{Body: name + ` for "you@example.com"`, GroupID: "g"}
+	}
+	onBoth(t, func(e env) {
+		q := must(memsqs.NewFIFOQueue(memsqs.Config{}))
+		box := e.boxWith(outbox.Options{Queues: queues{"jobs": q}})
+		other := e.boxWith(outbox.Options{Queues: queues{"jobs": newQueue()}, Namespace: "mail"})
+		later := time.Now().Add(time.Hour)
+		for _, b := range []*outbox.Box{box, other} {
+			require.NoError(e, b.Send(ctx, e.db, "jobs", job(strings.Repeat("refused ", 200))))
+			require.NoError(e, b.Send(ctx, e.db, "jobs", job("blocked")))
+			require.NoError(e, b.Send(ctx, e.db, "jobs", memsqs.SendInput{Body: "kept", GroupID: "g"}))
+			require.NoError(e, b.SendAt(ctx, e.db, "jobs", job("reminder"), later, "17"))
+		}
+		report := job("report")
+		report.GroupID = "report"
+		require.NoError(e, box.Repeat(ctx, "report", "jobs", report, func(t time.Time) time.Time { return t.Add(100 * time.Millisecond) }))
+		require.NoError(e, q.Configure(func(c *memsqs.Config) { c.MaxMessageSize = 1024 }))
+		e.run(box)
+		e.await("a blocked group", func() bool { return e.count("memsqs_outbox WHERE state = 'blocked'") == 2 })
+
+		var ids string
+		require.NoError(e, e.db.QueryRow(`SELECT string_agg(CAST(id AS TEXT), ', ') FROM (SELECT id FROM (`+find+`) AS found
+			WHERE body NOT LIKE 'report%' UNION SELECT id FROM memsqs_outbox WHERE queue = 'series:report') AS chosen`).Scan(&ids))
+		require.Len(e, strings.Split(ids, ","), 4)
+		deleted := must(e.db.Exec(strings.Replace(remove, "17, 23", ids, 1)))
+		require.EqualValues(e, 2, must(deleted.RowsAffected()), "the blocked job and the reminder")
+		require.Equal(e, 4, e.count("mail_memsqs_outbox"))
+		require.False(e, must(box.Cancel(ctx, e.db, "17")))
+
+		reports := len(bodies(q, "report"))
+		require.True(e, must(box.Discard(ctx, must(box.Refused(ctx, 10))[0].ID)))
+		e.await("the group and the series", func() bool { return len(bodies(q, "kept")) == 1 && len(bodies(q, "report")) > reports+1 })
+		require.Empty(e, bodies(q, "blocked"))
+	})
+}
+
+// docs/operations.md gives this advice for a renamed queue.
+func TestOldNameCanLeadToTheNewQueue(t *testing.T) {
+	onBoth(t, func(e env) {
+		e.send(e.box(newQueue()), e.db, "old")
+		renamed := must(memsqs.NewQueue(memsqs.Config{Name: "renamed"}))
+		box := e.boxWith(outbox.Options{Queues: queues{"q": renamed, "renamed": renamed}})
+		require.NoError(e, box.Send(ctx, e.db, "renamed", message("new")))
+		e.run(box)
+		e.awaitRows(0)
+		require.ElementsMatch(e, []string{"old", "new"}, bodies(renamed, ""))
+	})
 }

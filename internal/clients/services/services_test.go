@@ -125,6 +125,28 @@ func TestDrainReturnsNilWhenAJobHasExpired(t *testing.T) {
 	})
 }
 
+func TestDrainAfterRunHandlesTheJobsThatWaitInMemory(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := newQueue(t)
+		for range 100 {
+			require.NoError(t, pubsub.Kind[string]("mail").Send(t.Context(), q, "hello"))
+		}
+		c := pubsub.Consumer{Queue: q, Handler: func(context.Context, memsqs.Message) error {
+			time.Sleep(200 * time.Millisecond)
+			return nil
+		}}
+		ctx, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer stop()
+		require.NoError(t, c.Run(ctx))
+		require.NotZero(t, q.Stats().Messages)
+
+		ctx, stop = context.WithTimeout(t.Context(), 5*time.Second)
+		defer stop()
+		require.NoError(t, c.Drain(ctx))
+		require.Zero(t, q.Stats().Messages)
+	})
+}
+
 func TestRedriveEndsAlthoughTheJobsFailAgain(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
 		jobs, dead := inMemory(t)
