@@ -103,6 +103,29 @@ func (s *Store) logSuspects(r *startReport) {
 // unopenedAfter is how long a program has to open its queues before logUnopened runs.
 const unopenedAfter = time.Minute
 
+// logUnopenedLater sets the timer for logUnopened, unless the file has no messages.
+func (s *Store) logUnopenedLater() (stop func()) {
+	if _, messages := s.unopened(); messages == 0 {
+		return func() {}
+	}
+	timer := time.AfterFunc(unopenedAfter, s.logUnopened)
+	setInBubble := inBubble()
+	return func() {
+		// A store can be closed after its synctest bubble has ended. The timer has ended with the
+		// bubble, and stopping it from outside would crash the program.
+		if !setInBubble || inBubble() {
+			timer.Stop()
+		}
+	}
+}
+
+// inBubble reports whether the caller runs in a synctest bubble, where times have no monotonic
+// reading.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0)
+}
+
 // unopened returns the sorted names of the queues that have messages and that this Store has never
 // opened, and the number of those messages. A closed store has no such queues.
 func (s *Store) unopened() (names []string, messages int64) {

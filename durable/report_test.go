@@ -458,6 +458,17 @@ func TestCloseStopsTheTimerForUnopenedQueues(t *testing.T) {
 	}, unopenedAfter/2, time.Millisecond)
 }
 
+func TestCloseAfterTheBubbleOfTheTimer(t *testing.T) {
+	path := oldBacklog(t, 1)
+	var s *Store
+	synctest.Test(t, func(t *testing.T) {
+		var err error
+		s, err = Open(path, Options{})
+		require.NoError(t, err)
+	})
+	require.NoError(t, s.Close())
+}
+
 func TestSlowWriteIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer

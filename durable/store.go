@@ -92,7 +92,7 @@ type Store struct {
 	db     *database
 	bodies cache
 
-	unopenedTimer *time.Timer // calls logUnopened; nil if the file had no messages at Open
+	stopUnopened func() // stops the timer that calls logUnopened
 
 	// The locks are taken in this order: backups, opening, the lock of a memsqs queue, and mu.
 	backups sync.RWMutex // Backup holds a read lock, so that Close waits for the backup
@@ -205,9 +205,7 @@ func Open(path string, opts Options) (*Store, error) {
 		s.logger().Error("durable: the file is mounted without its folder, so a crash can lose the latest messages, which are in the -wal file beside it",
 			"cure", "mount the folder, not the file")
 	}
-	if _, messages := s.unopened(); messages > 0 {
-		s.unopenedTimer = time.AfterFunc(unopenedAfter, s.logUnopened)
-	}
+	s.stopUnopened = s.logUnopenedLater()
 	return s, nil
 }
 
@@ -421,9 +419,7 @@ func (s *Store) Close() error {
 	if closed {
 		return s.Err()
 	}
-	if s.unopenedTimer != nil {
-		s.unopenedTimer.Stop()
-	}
+	s.stopUnopened()
 	s.catchUp() // deletes expired messages now, so that they cannot return at the next start
 	s.closeQueues(s.Err())
 	s.mu.Lock()
