@@ -253,3 +253,19 @@ func BenchmarkClient(b *testing.B) {
 		require.NoError(b, err)
 	}
 }
+
+func TestDuplicateReachesAPollOfTheSDK(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{Name: "orders"})
+		client := awssqstest.ClientOf(t, q)
+		time.AfterFunc(time.Second, func() {
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("charge 17")
+		})
+		for delivery, want := range []int{1, 1, 0} {
+			out, err := client.ReceiveMessage(t.Context(), &sqs.ReceiveMessageInput{QueueUrl: new("orders"), WaitTimeSeconds: 20})
+			require.NoError(t, err)
+			require.Len(t, out.Messages, want, "receive %d", delivery)
+		}
+	})
+}

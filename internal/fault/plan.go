@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -95,6 +96,8 @@ type Rule struct {
 	// Each operation has its own generator, so that concurrent calls of other operations do not
 	// change which calls fail.
 	random map[string]*rand.Rand
+
+	owed int // how many calls the rule has picked without changing a receive yet; see delivery.go
 }
 
 // hits reports whether the rule picks the next call of an operation. If so, it deducts the call
@@ -117,11 +120,14 @@ func (r *Rule) hits(operation string) bool {
 // A Plan decides which calls fail. With the zero Plan, none do. All methods are safe for concurrent
 // use.
 type Plan struct {
-	brake brake
+	brake   brake
+	putting atomic.Pointer[chan struct{}] // closed when the test's Put ends; nil if none is running
 
 	mu      sync.Mutex // guards the fields below
 	rules   []*Rule
 	hanging map[chan struct{}]bool // has a channel for each call that hangs; HangUp closes them
+
+	duplicated bool // a Duplicate has changed a receive
 }
 
 // AddRandom adds a rule that makes a share of all calls fail.
@@ -212,6 +218,9 @@ func (d *decider) next(operation string) (delay time.Duration, failure error) {
 		chosen := r.Failure
 		if chosen == Any {
 			chosen = anyOf(operation, r.random[operation])
+		} else if r.waitsForMessages() {
+			chosen = postponed
+			r.owed++
 		}
 		if slow, ok := chosen.(Slow); ok {
 			delay += time.Duration(slow)

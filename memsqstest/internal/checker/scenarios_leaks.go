@@ -88,7 +88,7 @@ func causeEachFailure(r *trial) {
 	}
 	if p.runs(duplicateDelivery) {
 		repair := r.queue.Fail(-1, "ReceiveMessage", fault.Duplicate)
-		// Wait for the running long polls to end, because only new polls return duplicates.
+		// Let the running long polls end, so that the step begins with new ones.
 		r.sleep(rule.MaxWaitTime)
 		failureStep(r, "duplicates of messages that are being handled", func() {
 			// Send the messages one by one, so that a worker is free to take each duplicate.

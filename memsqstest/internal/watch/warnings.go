@@ -25,6 +25,9 @@ func (q *Queue) Warnings(loop string) []string {
 		all = append(all, fmt.Sprintf("the test makes more calls of %s fail than there were; does the program use another operation?",
 			cmp.Or(operation, "any operation")))
 	}
+	if q.Plan.MissesDuplicate() && !q.FIFO() {
+		all = append(all, "the test makes more calls of ReceiveMessage fail than there were with messages, so no Duplicate has occurred; call Fail before the message is sent")
+	}
 	all = append(all, q.retentionWarning())
 	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
 }
