@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
 )
@@ -162,4 +164,55 @@ func orderedLambda(ctx context.Context, env *memsqstest.Env) error {
 		}
 		return map[string]failures{"batchItemFailures": failed}, nil
 	}, lambdaOptions{ReportBatchItemFailures: true})
+}
+
+func TestConsumerThatReliesOnTheWaitTimeOfItsQueue(t *testing.T) {
+	run := func(ctx context.Context, env *memsqstest.Env) error {
+		for ctx.Err() == nil {
+			msgs, err := env.Queue.Receive(ctx, memsqs.ReceiveInput{})
+			if err != nil {
+				time.Sleep(time.Second)
+			}
+			for _, m := range msgs {
+				handle(ctx, env, m)
+			}
+		}
+		return nil
+	}
+	require.Regexp(t, `(?s)busy loop.*set WaitTime with env.Queue.Configure`, memsqstest.FirstFinding(t, options{}, run))
+	require.Empty(t, memsqstest.FirstFinding(t, options{RequireHandle: true, Seeds: 2}, func(ctx context.Context, env *memsqstest.Env) error {
+		env.Queue.Configure(func(c *memsqs.Config) { c.WaitTime = 20 * time.Second })
+		return run(ctx, env)
+	}))
+}
+
+func TestConsumerWithAnIdempotencyKeyInAnAttribute(t *testing.T) {
+	withKey := func(value string) options {
+		key := memsqs.Attribute{DataType: "String", StringValue: value}
+		return options{RequireHandle: true, Once: true, Seeds: 2, Attributes: map[string]memsqs.Attribute{"key": key}}
+	}
+	idempotent := func() func(context.Context, *memsqstest.Env) error {
+		var done sync.Map
+		return loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			key := m.Attributes["key"].StringValue
+			if _, ok := done.Load(key); ok || env.Handle(ctx, m.Body) == nil {
+				done.Store(key, true)
+				remove(env, m)
+			}
+		}}.run
+	}
+	const hint = "put <id> into its value"
+	require.Empty(t, memsqstest.FirstFinding(t, withKey("order-<id>"), idempotent()), "Once needs the same key in a duplicate")
+	require.Regexp(t, "(?s)lost message.*"+hint, memsqstest.FirstFinding(t, withKey("order-17"), idempotent()))
+
+	deletesFirst := loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		remove(env, m)
+		env.Handle(ctx, m.Body)
+	}}
+	for name, opts := range map[string]options{"with <id>": withKey("<id>"), "no attributes": {RequireHandle: true}} {
+		opts.Once = false
+		finding := memsqstest.FirstFinding(t, opts, deletesFirst.run)
+		require.Contains(t, finding, "lost message", name)
+		require.NotContains(t, finding, hint, name)
+	}
 }

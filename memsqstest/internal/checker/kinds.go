@@ -19,6 +19,7 @@ const (
 	repeatedWork  = "the message comes again, and its work is done twice"
 	keepReceiving = "keep receiving from env.QueueURL after every error, with a pause that has an upper limit"
 	keepWorker    = "keep the worker and free its slot on each path, with defer"
+	longPolls     = "let receives wait for 20 seconds; if your real queue has a wait time, set WaitTime with env.Queue.Configure"
 	noHoarding    = "receive only when a worker is free: the visibility timeout also runs in a buffer"
 )
 
@@ -45,7 +46,7 @@ var (
 	busyLoop = &kind{
 		name: "busy loop",
 		cost: "the consumer burns processor time, floods its log, and pays for the requests",
-		cure: "pause for a second after an error, and let receives wait for 20 seconds",
+		cure: "pause for a second after an error, and " + longPolls,
 	}
 	invalidCall = &kind{
 		name: "invalid call",
@@ -169,7 +170,7 @@ var (
 	shortPolls = &kind{
 		name: "short polls",
 		cost: "each receive costs money, and can miss messages",
-		cure: "let receives wait for 20 seconds",
+		cure: longPolls,
 	}
 	noBackoff = &kind{
 		name: "no pause between attempts",
