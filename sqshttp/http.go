@@ -125,8 +125,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Go. It uses neither the network nor another goroutine, so it works in a [testing/synctest]
 // bubble.
 //
-// If the request's context is done before the answer is ready, Do returns the context's error. A
-// receive that ends this way takes no messages.
+// If the request's context is done before the answer is ready, Do returns the context's error. If
+// a receive has taken messages by then, they become visible again, but their receive count has
+// grown. With a ReceiveRequestAttemptId, they stay in flight, so that the receive can be repeated.
 func (s *Server) Do(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		defer r.Body.Close()

@@ -18,15 +18,20 @@ type Retry struct{ DropAttributes []string }
 // Config.Journals does not look for the option.
 type Receives uint32
 
-type key[O BeforeLoad | *Retry | Receives] struct{}
+// GiveBack is an option for ChangeVisibility. With it, the call does nothing if the message has been
+// received again. Without it, a standard queue would take the message from its new receiver
+// (rule 7.9).
+type GiveBack bool
+
+type key[O BeforeLoad | *Retry | Receives | GiveBack] struct{}
 
 // With returns a copy of ctx that carries the option.
-func With[O BeforeLoad | *Retry | Receives](ctx context.Context, option O) context.Context {
+func With[O BeforeLoad | *Retry | Receives | GiveBack](ctx context.Context, option O) context.Context {
 	return context.WithValue(ctx, key[O]{}, option)
 }
 
 // Get returns the option of type O in ctx, or the zero value if ctx has none.
-func Get[O BeforeLoad | *Retry | Receives](ctx context.Context) O {
+func Get[O BeforeLoad | *Retry | Receives | GiveBack](ctx context.Context) O {
 	option, _ := ctx.Value(key[O]{}).(O)
 	return option
 }
