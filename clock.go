@@ -97,6 +97,32 @@ func (q *core) afterFunc(d time.Duration, f func()) Timer {
 	return q.clock.AfterFunc(d, f)
 }
 
+// clockJitter is how far the clock may move while a timer is being set. A clock that follows real
+// time always moves a little, so only a larger step counts as a test's call of Advance.
+const clockJitter = int64(time.Millisecond)
+
+// overdue reports whether the queue's Clock has reached the time at between the two readings seen
+// and now. A timer for that time would not fire until the next call of ManualClock.Advance.
+func (q *core) overdue(at, seen, now int64) bool { return q.clock != nil && seen < at && at <= now }
+
+// afterFuncAt returns a timer that calls f at the given time, even if a test advances the clock
+// meanwhile. The parameter seen is the reading of the clock on which the caller has based that time.
+func (q *core) afterFuncAt(at, seen int64, f func()) Timer {
+	for retried := false; ; retried = true {
+		before := q.age()
+		timer := q.afterFunc(time.Duration(at-before), f)
+		now := q.age()
+		overdue := q.overdue(at, seen, now)
+		late := now-before >= clockJitter && !retried // a duration counts from the call of afterFunc
+		if !overdue && !late || !timer.Stop() {
+			return timer
+		}
+		if overdue {
+			return time.AfterFunc(0, f)
+		}
+	}
+}
+
 // A ManualClock is a [Clock] that only moves when [ManualClock.Advance] is called. A zero
 // ManualClock starts at midnight UTC on 2000-01-01, like the time in a [testing/synctest] bubble.
 // All methods are safe for concurrent use.

@@ -190,9 +190,9 @@ func TestMovesNeedSameSyncers(t *testing.T) {
 	durable := newQueue(t, memsqs.Config{Journals: []memsqs.Journal{new(gate)}})
 	q := newQueue(t, memsqs.Config{})
 	err := q.Configure(func(cfg *memsqs.Config) { cfg.DeadLetterQueue, cfg.MaxReceiveCount = durable, 1 })
-	requireRefused(t, err, memsqs.ErrInvalidConfig, "must have the same")
+	requireRefused(t, err, memsqs.ErrInvalidConfig, "stored elsewhere; both queues must have the same durable store")
 	_, err = durable.Redrive(t.Context(), q, 0)
-	requireRefused(t, err, memsqs.ErrInvalidParameterValue, "must have the same")
+	requireRefused(t, err, memsqs.ErrInvalidParameterValue, "stored elsewhere; both queues must have the same durable store")
 }
 
 // A valueJournal is a durable journal that is not comparable.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -293,4 +294,21 @@ func TestSendThatExceedsTheWholeLimitIsAlsoInvalid(t *testing.T) {
 	_, err := q.Send(t.Context(), memsqs.SendInput{Body: "1234"})
 	require.ErrorIs(t, err, memsqs.ErrQueueFull)
 	require.NotErrorIs(t, err, memsqs.ErrInvalidParameterValue, "it fits when the first one has left")
+}
+
+func TestErrorOfAFullQueueNamesOnlyTheBoundsThatAreSet(t *testing.T) {
+	for want, limit := range map[string]*memsqs.Limit{
+		"the limit is 2 messages":               {MaxMessages: 2},
+		"the limit is 150 bytes":                {MaxBytes: 150},
+		"the limit is 2 messages and 150 bytes": {MaxMessages: 2, MaxBytes: 150},
+	} {
+		t.Run(want, func(t *testing.T) {
+			q := newQueue(t, memsqs.Config{Limit: limit})
+			body := strings.Repeat("x", 60)
+			send(t, q, body, body)
+			_, err := q.Send(t.Context(), memsqs.SendInput{Body: body})
+			require.ErrorIs(t, err, memsqs.ErrQueueFull)
+			require.Regexp(t, want+"$", err.Error())
+		})
+	}
 }

@@ -96,10 +96,11 @@ func (r *Redrive) step() (finished bool, err error) {
 		r.run(context.Background())
 	}
 	for {
+		began := r.from.instant(r.from.clockTime())
 		most := redriveBatch
 		if r.interval > 0 {
 			// After a late timer, more than one message can be due.
-			late := r.from.instant(r.from.clockTime()) - r.due
+			late := began - r.due
 			most = min(most, 1+int(max(0, late)/int64(r.interval)))
 		}
 		more, err := r.move(most)
@@ -112,10 +113,10 @@ func (r *Redrive) step() (finished bool, err error) {
 			// Only messages in flight, and those behind them, are left. Try again in a second.
 			r.next = beginning
 			clear(r.blocked)
-			r.due = now + int64(time.Second)
-			r.timer = r.from.afterFunc(time.Second, again)
+			r.due = began + int64(time.Second)
+			r.timer = r.from.afterFuncAt(r.due, began, again)
 		case r.due > now:
-			r.timer = r.from.afterFunc(time.Duration(r.due-now), again)
+			r.timer = r.from.afterFuncAt(r.due, now, again)
 		case r.from.clock != nil: // go on now, so that ManualClock.Advance returns after the moves
 			continue
 		default:

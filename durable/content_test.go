@@ -163,6 +163,26 @@ func TestLoadsRaceWithChanges(t *testing.T) {
 	}
 }
 
+// During its write, a message is neither in the next batch nor in the file.
+func TestLoadFindsAMessageThatIsBeingWritten(t *testing.T) {
+	s, q := openOrders(t, newPath(t), Options{noSync: true, SyncInterval: time.Hour, BodyCache: 1})
+	unlock := lockFile(t, s)
+	in := smallMessage(1)
+	require.NoError(t, errorOf(q.Send(t.Context(), in)))
+	written := make(chan error, 1)
+	go func() { written <- s.flush() }()
+	require.Eventually(t, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.running != nil
+	}, time.Minute, time.Millisecond)
+	msgs := receive(t, q)
+	unlock()
+	require.NoError(t, <-written)
+	require.Len(t, msgs, 1)
+	require.Equal(t, in.Attributes, msgs[0].Attributes)
+}
+
 func TestReadErrorInLastStepOfRedrive(t *testing.T) {
 	path, clock := newPath(t), memsqs.NewManualClock(time.Now())
 	s, q := openOrders(t, path, Options{noSync: true, BodyCache: 1})

@@ -32,16 +32,23 @@ func TestOtherWriter(t *testing.T) {
 	}
 }
 
+// lockFile takes the write lock of an idle store, as another program could. The store's writes then
+// hang until unlock is called.
+func lockFile(t *testing.T, s *Store) (unlock func()) {
+	require.NoError(t, s.db.exec("COMMIT"))
+	s.db.begun = time.Time{}
+	other, err := connect(s.path, "rw")
+	require.NoError(t, err)
+	t.Cleanup(func() { other.close() })
+	require.NoError(t, other.exec("BEGIN IMMEDIATE"))
+	return func() { require.NoError(t, other.exec("COMMIT")) }
+}
+
 // While a write hangs, here behind another program, calls obey their contexts. The store goes on afterwards.
 func TestContextEndsHungWrite(t *testing.T) {
 	path := newPath(t)
 	s, q := openOrders(t, path, Options{})
-	require.NoError(t, s.db.exec("COMMIT"))
-	s.db.begun = time.Time{}
-	other, err := connect(path, "rw")
-	require.NoError(t, err)
-	defer other.close()
-	require.NoError(t, other.exec("BEGIN IMMEDIATE"))
+	unlock := lockFile(t, s)
 	for _, body := range []string{"writes", "writes next", "waits"} {
 		ctx, cancel := context.WithCancel(t.Context())
 		before := q.Stats().Sent
@@ -55,7 +62,7 @@ func TestContextEndsHungWrite(t *testing.T) {
 		require.ErrorIs(t, err, context.Canceled)
 		require.ErrorContains(t, err, "outcome is unknown")
 	}
-	require.NoError(t, other.exec("COMMIT"))
+	unlock()
 	require.NoError(t, s.Sync(t.Context()))
 	_, q = openOrders(t, crash(t, path), Options{})
 	require.Equal(t, 3, q.Stats().Messages)
