@@ -2,36 +2,31 @@ package memsqs
 
 import (
 	"sync"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// If the flag is cleared after a put, no operation looks into the inbox, and the message is missing
-// from both queues. No clock or journal runs at that moment, so the test can only provoke the race.
+// If takeAll cleared the flag after a concurrent put, no operation would look into the inbox, and the
+// message would be missing from both queues.
+//
+// No clock or journal runs at that moment, so the test provokes the race through the mutex. Once a
+// waiter has starved for a millisecond, Unlock runs the next waiter before it returns.
 func TestRaceInboxIsFilledWhileItHasTransfers(t *testing.T) {
-	var b inbox
-	var finished atomic.Int64
-	const senders = 8
-	var wg sync.WaitGroup
-	for range senders {
-		wg.Go(func() {
-			defer finished.Add(1)
-			for range 20_000 {
-				b.put(transfer{})
-			}
-		})
-	}
-	overlooked := 0
-	for finished.Load() < senders {
-		b.takeAll()
+	for range 10 {
+		var b inbox
+		var wg sync.WaitGroup
 		b.mu.Lock()
-		if len(b.transfers) > 0 && !b.filled.Load() {
-			overlooked++
-		}
+		wg.Go(func() { b.takeAll() })
+		time.Sleep(time.Millisecond)
+		wg.Go(func() { b.put(transfer{}) })
+		time.Sleep(time.Millisecond)
 		b.mu.Unlock()
+		b.mu.Lock() // takeAll wakes up in vain, and notices that it starves
+		time.Sleep(time.Millisecond)
+		b.mu.Unlock()
+		wg.Wait()
+		require.Equal(t, len(b.transfers) > 0, b.filled.Load())
 	}
-	wg.Wait()
-	require.Zero(t, overlooked)
 }
