@@ -8,8 +8,21 @@ WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /out/memsqs ./cmd/memsqs && mkdir /out/data
 
+# Collect the licence texts of all code in the binary. A module without a LICENSE fails the build.
+RUN set -e; \
+	CGO_ENABLED=0 go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/memsqs > /out/sources; \
+	printf '%s\n' "memsqs $PWD" "go $(go env GOROOT)" >> /out/sources; \
+	sort -u /out/sources | while read -r name dir; do \
+		mkdir -p "/out/licenses/$name"; \
+		cp "$dir"/LICENSE* "/out/licenses/$name"; \
+		for file in "$dir"/NOTICE* "$dir"/PATENTS; do \
+			if [ -f "$file" ]; then cp "$file" "/out/licenses/$name"; fi; \
+		done; \
+	done
+
 FROM busybox:1.37
 COPY --from=build /out/memsqs /usr/local/bin/memsqs
+COPY --from=build /out/licenses /usr/share/licenses
 
 # The server runs as the user nobody. A new volume at /data gets the owner of this folder.
 COPY --from=build --chown=65534:65534 /out/data /data

@@ -1,14 +1,17 @@
 package main
 
 import (
+	"debug/buildinfo"
 	"encoding/json"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -86,4 +89,37 @@ func TestDockerfileAndComposeExample(t *testing.T) {
 	}
 	_, body := c.call(t, "ReceiveMessage", `{"QueueUrl": "orders"}`)
 	require.Contains(t, body, `"Body":"hello"`)
+}
+
+// The test runs that step of the Dockerfile outside Docker, and compares its result with the modules
+// that the binary names.
+func TestDockerfileCollectsTheLicences(t *testing.T) {
+	goroot, err := exec.Command("go", "env", "GOROOT").Output()
+	require.NoError(t, err)
+	_, err = os.Stat(filepath.Join(strings.TrimSpace(string(goroot)), "LICENSE"))
+	if runtime.GOOS == "windows" || err != nil {
+		t.Skip("the test needs sh, and a Go that has its LICENSE where the official one has it")
+	}
+	script := findInFile(t, "../../Dockerfile", `^RUN (set -e;(?:.*\\\n)+.*)`)[0]
+	out := t.TempDir()
+	cmd := exec.Command("sh", "-c", strings.ReplaceAll(script, "/out/", "$OUT/"))
+	cmd.Dir = "../.."
+	cmd.Env = append(cmd.Environ(), "OUT="+out)
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+
+	collected := filepath.Join(out, findInFile(t, "../../Dockerfile", `^COPY --from=build /out/(\S+) /usr/share/licenses$`)[0])
+	info, err := buildinfo.ReadFile(build(t))
+	require.NoError(t, err)
+	names := []string{"memsqs", "go"}
+	for _, module := range info.Deps {
+		if !strings.HasPrefix(module.Path, "github.com/memsqs/memsqs") {
+			names = append(names, module.Path)
+		}
+	}
+	require.Contains(t, names, "github.com/google/btree")
+	for _, name := range names {
+		require.FileExists(t, filepath.Join(collected, name, "LICENSE"))
+	}
+	require.FileExists(t, filepath.Join(collected, "modernc.org/libc/LICENSE-3RD-PARTY.md"))
 }
