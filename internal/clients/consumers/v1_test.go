@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go/aws"
 	"github.com/aws/aws-sdk-go/aws/awserr"
@@ -63,4 +64,20 @@ func TestV1WrapsAFailureWithoutACode(t *testing.T) {
 	_, err := newClientV1(t, q).SendMessage(&sqs.SendMessageInput{QueueUrl: new("queue"), MessageBody: new("a")})
 	require.NotErrorIs(t, err, failure)
 	require.ErrorIs(t, err.(awserr.Error).OrigErr(), failure)
+}
+
+func TestV1PollThatWaitsGetsADuplicate(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		client := newClientV1(t, q)
+		time.AfterFunc(time.Second, func() {
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("charge 17")
+		})
+		for delivery, want := range []int{1, 1, 0} {
+			out, err := client.ReceiveMessage(&sqs.ReceiveMessageInput{QueueUrl: new("queue"), WaitTimeSeconds: aws.Int64(20)})
+			require.NoError(t, err)
+			require.Len(t, out.Messages, want, "receive %d", delivery)
+		}
+	})
 }
