@@ -108,22 +108,7 @@ func (s *Store) logUnopenedLater() (stop func()) {
 	if _, messages := s.unopened(); messages == 0 {
 		return func() {}
 	}
-	timer := time.AfterFunc(unopenedAfter, s.logUnopened)
-	setInBubble := inBubble()
-	return func() {
-		// A store can be closed after its synctest bubble has ended. The timer has ended with the
-		// bubble, and stopping it from outside would crash the program.
-		if !setInBubble || inBubble() {
-			timer.Stop()
-		}
-	}
-}
-
-// inBubble reports whether the caller runs in a synctest bubble, where times have no monotonic
-// reading.
-func inBubble() bool {
-	now := time.Now()
-	return now == now.Round(0)
+	return afterFunc(unopenedAfter, s.logUnopened)
 }
 
 // unopened returns the sorted names of the queues that have messages and that this Store has never
@@ -154,9 +139,6 @@ func (s *Store) logUnopened() {
 			"cure", "open these queues, and handle or move their messages")
 	}
 }
-
-// slowAfter is how long a write can run before logSlowWrite runs.
-const slowAfter = 10 * time.Second
 
 func (s *Store) logSlowWrite() {
 	s.logger().Warn("durable: a write has not ended; the disk is slow or hangs, or the write waits for another user of the file",

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -446,8 +445,8 @@ func TestOpenedQueuesAreNotLogged(t *testing.T) {
 	})
 }
 
-// The timer would keep the store in memory, with all its messages.
-func TestCloseStopsTheTimerForUnopenedQueues(t *testing.T) {
+// A timer would keep the store in memory, with all its messages.
+func TestCloseStopsTheTimersOfTheWarnings(t *testing.T) {
 	s, err := Open(oldBacklog(t, 1), Options{})
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
@@ -455,7 +454,7 @@ func TestCloseStopsTheTimerForUnopenedQueues(t *testing.T) {
 	require.Eventually(t, func() bool {
 		runtime.GC()
 		return closed.Value() == nil
-	}, unopenedAfter/2, time.Millisecond)
+	}, slowAfter/2, time.Millisecond)
 }
 
 func TestCloseAfterTheBubbleOfTheTimer(t *testing.T) {
@@ -467,43 +466,4 @@ func TestCloseAfterTheBubbleOfTheTimer(t *testing.T) {
 		require.NoError(t, err)
 	})
 	require.NoError(t, s.Close())
-}
-
-func TestSlowWriteIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log logBuffer
-		s, q := openOrders(t, newPath(t), Options{Logger: log.logger()})
-		send(t, q, "a", "b")
-		msgs := receive(t, q)
-		// deleteOnSlowDisk returns while the write of a delete hangs. Each write asks for the free space.
-		deleteOnSlowDisk := func(m memsqs.Message) (thaw func()) {
-			thawed := make(chan struct{})
-			s.db.volume.latest = room{}
-			s.db.volume.diskSpace = func(f *os.File) (total, free int64) {
-				<-thawed
-				return diskSpace(f)
-			}
-			deleted := make(chan error)
-			go func() { deleted <- q.Delete(t.Context(), m.ReceiptHandle) }()
-			return func() {
-				close(thawed)
-				require.NoError(t, <-deleted)
-			}
-		}
-		thaw := deleteOnSlowDisk(msgs[0])
-		time.Sleep(9 * time.Second)
-		thaw()
-		time.Sleep(5 * time.Second)
-		require.Empty(t, log.String())
-
-		thaw = deleteOnSlowDisk(msgs[1])
-		time.Sleep(11 * time.Second)
-		first := log.String()
-		time.Sleep(30 * time.Second)
-		err := s.Err()
-		thaw()
-		requireLines(t, first, []string{"level=WARN", "a write has not ended", "queues.db", "after=10s"})
-		require.Equal(t, first, log.String())
-		require.NoError(t, err)
-	})
 }

@@ -92,6 +92,7 @@ type Store struct {
 	db     *database
 	bodies cache
 
+	watchdog     watchdog
 	stopUnopened func() // stops the timer that calls logUnopened
 
 	// The locks are taken in this order: backups, opening, the lock of a memsqs queue, and mu.
@@ -194,6 +195,7 @@ func Open(path string, opts Options) (*Store, error) {
 	}
 	s := &Store{opts: opts, path: resolved, queues: make(map[string]*queue), next: newBatch(), unreadable: make(map[rowKey]bool)}
 	s.bodies = cache{store: s, limit: opts.BodyCache}
+	s.watchdog.warn = s.logSlowWrite
 	if s.db, err = openDatabase(s.path, opts); err != nil {
 		return nil, s.wrap(err)
 	}
@@ -432,6 +434,7 @@ func (s *Store) Close() error {
 	}
 	s.mu.Unlock()
 	err := s.tidyNow()
+	s.watchdog.stop()
 	if closeErr := s.db.close(); err == nil && closeErr != nil {
 		err = s.wrap(closeErr)
 	}
