@@ -341,6 +341,7 @@ test("people tell dead letters apart, and retry or delete some", async (t) => {
   await click("Delete the selected messages");
   await sees("2 messages deleted.");
 
+  await follow("Reason “template <b> is missing” Clear");
   await search("welcome");
   await menu("All 2 in this list…");
   await check("all-that-match");
