@@ -23,7 +23,7 @@ def receive(url, **options):
 
 class Boto3(unittest.TestCase):
     def test_protocol(self):
-        self.assertEqual(sqs.meta.service_model.metadata["protocol"], "query")
+        self.assertEqual(sqs.meta.service_model.metadata["protocol"], "query", "a newer boto3 uses JSON, and would leave Query untested; use that of Debian 12")
 
     def test_caller_identity(self):
         sts = boto3.client("sts", endpoint_url=os.environ["MEMSQS_ENDPOINT"], config=ONCE)
