@@ -113,8 +113,9 @@ func (q *core) afterFuncAt(at, seen int64, f func()) Timer {
 		timer := q.afterFunc(time.Duration(at-before), f)
 		now := q.age()
 		overdue := q.overdue(at, seen, now)
-		late := now-before >= clockJitter && !retried // a duration counts from the call of afterFunc
-		if !overdue && !late || !timer.Stop() {
+		late := now-before >= clockJitter // the duration counts from the call of afterFunc
+		replace := overdue || late && !retried
+		if !replace || !timer.Stop() {
 			return timer
 		}
 		if overdue {
