@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -104,13 +105,47 @@ func TestReorderWaitsForTwoMessages(t *testing.T) {
 }
 
 func TestReorderDoesNotWaitForAPutThatNeedsRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := memsqstest.NewQueue(t, memsqs.Config{Limit: &memsqs.Limit{MaxMessages: 1, Wait: true}})
-		deliveries := startWorkers(t, q, 1)
-		q.Fail(1, "ReceiveMessage", memsqstest.Reorder)
-		q.Put("a", "b")
-		require.Equal(t, []string{"a", "b"}, deliveries())
-	})
+	for room, want := range map[int]string{1: "abcdefghijkl", 2: "badcfehgjilk"} {
+		t.Run(fmt.Sprint(room), inBubble(func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{Limit: &memsqs.Limit{MaxMessages: room, Wait: true}})
+			deliveries := startWorkers(t, q, 1)
+			q.Fail(-1, "ReceiveMessage", memsqstest.Reorder)
+			start := time.Now()
+			q.Put(strings.Split("abcdefghijkl", "")...)
+			q.WaitEmpty(time.Hour)
+			require.Equal(t, want, strings.Join(deliveries(), ""))
+			require.Less(t, time.Since(start), 20*time.Millisecond)
+		}))
+	}
+}
+
+func TestLogShowsOnlyTheRandomFailuresThatHadAnEffect(t *testing.T) {
+	for name, tt := range map[string]struct {
+		newQueue func(testing.TB, memsqs.Config) *memsqstest.Queue
+		failure  error
+		bodies   []string
+		want     int
+	}{
+		"no message":        {memsqstest.NewQueue, memsqstest.Duplicate, nil, 0},
+		"duplicated":        {memsqstest.NewQueue, memsqstest.Duplicate, []string{"a"}, 1},
+		"duplicate in FIFO": {memsqstest.NewFIFOQueue, memsqstest.Duplicate, []string{"a"}, 0},
+		"one message":       {memsqstest.NewQueue, memsqstest.Reorder, []string{"a"}, 0},
+		"reordered":         {memsqstest.NewQueue, memsqstest.Reorder, []string{"a", "b"}, 1},
+		"reorder in FIFO":   {memsqstest.NewFIFOQueue, memsqstest.Reorder, []string{"a", "b"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			output := failure(t, func(t testing.TB) {
+				q := tt.newQueue(t, memsqs.Config{})
+				q.FailRandomly(1, 0.999, "ReceiveMessage", tt.failure)
+				q.Put(tt.bodies...)
+				for range 5 {
+					receive(t, q)
+				}
+				t.Error("wrong")
+			})
+			require.Equal(t, tt.want, strings.Count(output, "ReceiveMessage: "+tt.failure.Error()), output)
+		})
+	}
 }
 
 func TestDuplicateAmongOtherFailures(t *testing.T) {

@@ -226,3 +226,37 @@ func TestOnlyTheRowOfASendHasTheTenantAndTheAttributeNames(t *testing.T) {
 	require.Regexp(t, `received +\w+ "a"  receive 1`, output)
 	require.NotContains(t, output, "secret")
 }
+
+func TestLogKeepsTheFirstNotesInARowAndTheLast(t *testing.T) {
+	output := failure(t, func(t testing.TB) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		call := requestsTo(t, memsqstest.HTTPClient(t, q), "http://localhost")
+		for i := 1; i <= 100; i++ {
+			call(fmt.Sprint("GetQueueUrl&QueueName=orders-", i))
+		}
+		t.Error("wrong")
+	})
+	require.Regexp(t, `"orders-19"\n  … 80 notes are left out\n.*"orders-100"\n`, output)
+}
+
+func TestSharedEndpointKeepsLittleForEachQueue(t *testing.T) {
+	heap := func() int64 {
+		var s runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&s)
+		return int64(s.HeapAlloc)
+	}
+	const queues = 500
+	test := &recorder{TB: t}
+	e := memsqstest.Serve(test, memsqstest.ServeOptions{LikeContainer: true})
+	call := requestsTo(t, &http.Client{Transport: e.Server}, e.URL)
+	before := heap()
+	for i := range queues {
+		call(fmt.Sprint("GetQueueUrl&QueueName=orders-", i))
+		call(fmt.Sprint("CreateQueue&QueueName=orders-", i))
+	}
+	perQueue := (heap() - before) / queues
+	test.cleanUp()
+	require.Less(t, perQueue, int64(25_000), "a note for each other queue would take 60,000 bytes")
+	require.Empty(t, test.output.String())
+}

@@ -3,6 +3,7 @@ package memsqstest_test
 import (
 	"net/http"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -211,6 +212,29 @@ func TestFloodCountsEachMessageSeparately(t *testing.T) {
 			require.False(t, test.failed, test.output.String())
 
 			untilWarning(t, q, test, func() { fruitless(q, call, handles[0]) })
+			require.Contains(t, test.output.String(), floodWarning)
+		})
+	}
+}
+
+func TestFloodCountsEachQueueSeparately(t *testing.T) {
+	for name, action := range map[string]string{
+		"missing queue":  "GetQueueUrl&QueueName=missing-",
+		"refused create": "CreateQueue&Attribute.1.Name=DelaySeconds&Attribute.1.Value=901&QueueName=new-",
+	} {
+		t.Run(name, func(t *testing.T) {
+			test := &recorder{TB: t}
+			defer test.cleanUp()
+			e := memsqstest.Serve(test, memsqstest.ServeOptions{LikeContainer: true})
+			q := e.NewQueue(memsqs.Config{})
+			call := requestsTo(t, &http.Client{Transport: e.Server}, e.URL)
+			for i := range 1000 {
+				require.Contains(t, call(action+strconv.Itoa(i)), "<Error>")
+			}
+			q.CheckWarnings()
+			require.False(t, test.failed, test.output.String())
+
+			untilWarning(t, q, test, func() { call(action + "again") })
 			require.Contains(t, test.output.String(), floodWarning)
 		})
 	}

@@ -113,7 +113,7 @@ type queue struct {
 
 	// withFaults wraps AnyQueue so that tests can make calls fail. Operations on messages call the
 	// queue through this wrapper.
-	withFaults memsqs.AnyQueue
+	withFaults *fault.Queue
 
 	// observers holds the observers (see watch.go) that the queue already had when it was added to
 	// the server. The server assumes that each one belongs to a memsqstest queue: either AnyQueue
@@ -248,17 +248,25 @@ func (s *Server) find(name string) *queue {
 	return nil
 }
 
-// find returns the queue that a client names by URL or by name (rules 25.2, 25.3). Only the last
-// segment of a URL counts, which is the queue's name. If url is empty, the path of the request
-// names the queue (rules 23.6, 24.7). c.server.mu must be held.
+// find returns the queue that a client names by URL or by name (rules 25.2, 25.3). c.server.mu must
+// be held.
 func (c *call) find(url string) (*queue, error) {
-	url = strings.TrimRight(cmp.Or(url, c.URL.Path), "/")
-	if q := c.server.find(url[strings.LastIndex(url, "/")+1:]); q != nil {
+	if q := c.server.find(c.queueName(url)); q != nil {
 		return q, nil
 	}
 	refused := c.noQueue()
-	refused.unknownURL = new(fmt.Sprintf("%.500s", url))
+	refused.unknownURL = new(fmt.Sprintf("%.500s", c.queueURL(url)))
 	return nil, refused
+}
+
+// queueURL returns url without trailing slashes. If url is empty, the path of the request names the
+// queue (rules 23.6, 24.7).
+func (c *call) queueURL(url string) string { return strings.TrimRight(cmp.Or(url, c.URL.Path), "/") }
+
+// queueName returns the queue name in a URL, which is its last segment. The rest does not count.
+func (c *call) queueName(url string) string {
+	url = c.queueURL(url)
+	return url[strings.LastIndex(url, "/")+1:]
 }
 
 // findForMessages is like find, but locks c.server.mu itself, because operations on messages run

@@ -1,15 +1,19 @@
 package fault
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/engine"
+	"github.com/memsqs/memsqs/internal/option"
 )
 
 // This file has the failures Duplicate and Reorder, which change the messages that a receive
-// returns.
+// returns. Both hold messages for the next receive; see held.go.
 //
 // They can do nothing to an empty receive, so their rules wait for messages. Like any other rule,
 // such a rule gets its turn at the start of Count calls, and holds back later rules for only that
@@ -76,37 +80,39 @@ func (q *Queue) canChange(msgs []memsqs.Message) bool { return len(msgs) > 0 && 
 // applyWaitingRule applies the first waiting rule that can change msgs, and returns the result of
 // the receive.
 func (q *Queue) applyWaitingRule(ctx context.Context, deciders []decider, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
-	for _, d := range deciders {
+	for i := range deciders {
+		d := &deciders[i]
 		for _, r := range d.waitingRules() {
 			isAlone := r.Failure == Reorder && len(msgs) == 1 && !q.hasLaterMessage(ctx)
 			if !isAlone && d.plan.claim(r) {
-				d.tell("ReceiveMessage", r.Failure)
-				return q.change(ctx, deciders, r.Failure, in, msgs)
+				d.picked = r.Failure.(Kind)
+				return q.change(ctx, deciders, in, msgs)
 			}
 		}
 	}
 	return msgs
 }
 
-// change applies a [Duplicate] or [Reorder] to msgs, and returns the result of the receive.
-func (q *Queue) change(ctx context.Context, deciders []decider, failure error, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
-	if failure == Reorder {
-		return q.reorder(ctx, in, msgs)
+// change applies the [Duplicate] or [Reorder] that one of the deciders has picked, and returns the
+// result of the receive. It logs the failure only if it has an effect.
+func (q *Queue) change(ctx context.Context, deciders []decider, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
+	d := deciders[slices.IndexFunc(deciders, func(d decider) bool { return d.picked != "" })]
+	owner := d.plan
+	if d.note == nil { // the rule is the server's, so its effect ends with the newest test, if any
+		owner = deciders[len(deciders)-1].plan
 	}
-	for _, m := range msgs {
-		m.ReceiveCount++
-		q.addNext(m, true)
+	if d.plan.ended.Load() {
+		return msgs
 	}
-	for _, d := range deciders {
-		d.plan.mu.Lock()
-		d.plan.duplicated = true
-		d.plan.mu.Unlock()
+	for _, plan := range plans(q) {
+		plan.follow(&q.held)
 	}
-	return msgs
-}
+	if d.picked == Duplicate {
+		d.tell("ReceiveMessage", Duplicate)
+		q.duplicate(deciders, owner, msgs)
+		return msgs
+	}
 
-// reorder holds the first message back for the next receive, if there is a later one to return.
-func (q *Queue) reorder(ctx context.Context, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
 	later := msgs[1:]
 	if len(later) == 0 {
 		in.WaitTime = new(time.Duration)
@@ -115,8 +121,65 @@ func (q *Queue) reorder(ctx context.Context, in memsqs.ReceiveInput, msgs []mems
 	if len(later) == 0 {
 		return msgs
 	}
-	q.addNext(msgs[0], false)
+	d.tell("ReceiveMessage", Reorder)
+	q.held.hold(delivery{Message: msgs[0], failure: Reorder, owner: owner})
 	return later
+}
+
+// duplicate holds a copy of each message for the next receive. Each copy has its own receipt handle
+// (rule 8.1). A message has only two, so they repeat if a server's rule duplicates a test's copy.
+func (q *Queue) duplicate(deciders []decider, owner *Plan, msgs []memsqs.Message) {
+	for _, m := range msgs {
+		twin := engine.TwinHandle(q.anyQueue, m.ReceiptHandle)
+		q.held.holdCopy(delivery{Message: m, failure: Duplicate, owner: owner}, twin)
+	}
+	for _, d := range deciders {
+		d.plan.mu.Lock()
+		d.plan.duplicated = true
+		d.plan.mu.Unlock()
+	}
+}
+
+// receiveHeld returns the held messages that a receive gets, if any. Their visibility timeout
+// starts only now, because the program has not seen them before.
+func (q *Queue) receiveHeld(in memsqs.ReceiveInput) (msgs []memsqs.Message) {
+	for _, d := range q.held.take(max(in.MaxMessages, 1)) {
+		timeout := *cmp.Or(in.VisibilityTimeout, q.Config().VisibilityTimeout, new(time.Duration))
+		if d.isDuplicate() {
+			d.InvisibleUntil = Now(q).Add(timeout)
+			for _, o := range Observers(q) {
+				o.Duplicated(d.Message)
+			}
+		} else if !q.restartTimeout(&d.Message, timeout) {
+			continue
+		}
+		msgs = append(msgs, d.Message)
+	}
+	return msgs
+}
+
+// restartTimeout gives a reordered message a new visibility timeout. It returns false if the
+// message is gone, or if another receive has taken it after its first timeout.
+func (q *Queue) restartTimeout(m *memsqs.Message, timeout time.Duration) bool {
+	now := Now(q)
+	until := now.Add(timeout)
+	isHidden := now.Before(m.InvisibleUntil)
+	if isHidden && until.Equal(m.InvisibleUntil) {
+		return true // no time has passed
+	}
+	for _, o := range Observers(q) {
+		end := o.Restarting(m.ID)
+		defer end()
+	}
+	err := q.anyQueue.ChangeVisibility(option.With(TestsOwn(), option.GiveBack(true)), m.ReceiptHandle, timeout)
+	switch {
+	case err == nil:
+		m.InvisibleUntil = until
+		return true
+	case errors.Is(err, memsqs.ErrMessageGone), errors.Is(err, memsqs.ErrReceiptHandleExpired):
+		return false
+	}
+	return isHidden // a timeout of 12 hours cannot be restarted, so the message keeps the rest
 }
 
 // StartPut tells p that the test is sending several messages one by one, until it calls end.
@@ -132,58 +195,30 @@ func (p *Plan) StartPut() (end func()) {
 // hasLaterMessage reports whether another message is visible. A waiting receive gets the first
 // message of a Put before the second is sent, so hasLaterMessage lets that Put finish.
 func (q *Queue) hasLaterMessage(ctx context.Context) bool {
-	for _, o := range Observers(q) {
-		plan := o.Plan()
-		if plan == nil {
-			continue
-		}
+	for _, plan := range plans(q) {
 		if done := plan.putting.Load(); done != nil {
-			select {
-			case <-*done:
-			case <-ctx.Done():
-			case <-time.After(time.Second): // the Put may be waiting for room in a Limit
-			}
+			awaitPut(ctx, *done, q.Config().Limit)
 		}
 	}
 	return q.Stats().Visible > 0
 }
 
-// A delivery is a message of a standard queue that is held for the next receive, because of a
-// [Duplicate] or [Reorder] failure.
-type delivery struct {
-	memsqs.Message
-	again bool          // true for a duplicate, false for a reordered message
-	hide  time.Duration // the visibility timeout; delivering a duplicate restarts it
-}
-
-func (q *Queue) addNext(m memsqs.Message, again bool) {
-	d := delivery{m, again, m.InvisibleUntil.Sub(Now(q))}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.next = append(q.next, d)
-}
-
-// takeNext removes and returns up to n of the messages that a [Duplicate] or [Reorder] failure has
-// held for the next receive.
-func (q *Queue) takeNext(n int) []memsqs.Message {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	var msgs []memsqs.Message
-	for len(q.next) > 0 && len(msgs) < n {
-		d := q.next[0]
-		now := Now(q)
-		q.next = q.next[1:]
-		if d.again {
-			d.InvisibleUntil = now.Add(d.hide)
-			for _, o := range Observers(q) {
-				o.Duplicated(d.Message)
-			}
+// awaitPut waits for up to a second until a Put is done. It gives up if a send waits for room in
+// the limit, because that room may come only from the receive that is calling awaitPut.
+func awaitPut(ctx context.Context, done <-chan struct{}, limit *memsqs.Limit) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for {
+		select {
+		case <-done:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Millisecond):
 		}
-		// Drop a reordered message whose visibility timeout has ended, because the wrapped queue
-		// delivers it again anyway.
-		if d.again || now.Before(d.InvisibleUntil) {
-			msgs = append(msgs, d.Message)
+		sendWaits := !limit.Fits(0, 0)
+		if sendWaits {
+			return
 		}
 	}
-	return msgs
 }

@@ -20,6 +20,8 @@ type decider struct {
 	// call has reached no such rule. Later rules cannot fail the call's batch entries or abandon
 	// its long poll.
 	pass *Rule
+
+	picked Kind // the Duplicate or Reorder that the plan has picked for the call, if any
 }
 
 // rules returns the rules that can apply to the call. d.plan.mu must be held.

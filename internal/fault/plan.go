@@ -122,10 +122,12 @@ func (r *Rule) hits(operation string) bool {
 type Plan struct {
 	brake   brake
 	putting atomic.Pointer[chan struct{}] // closed when the test's Put ends; nil if none is running
+	ended   atomic.Bool                   // see End
 
 	mu      sync.Mutex // guards the fields below
 	rules   []*Rule
 	hanging map[chan struct{}]bool // has a channel for each call that hangs; HangUp closes them
+	holders []*holder              // the holders that have had messages of the test's queue
 
 	duplicated bool // a Duplicate has changed a receive
 }

@@ -18,9 +18,9 @@ type Retry struct{ DropAttributes []string }
 // Config.Journals does not look for the option.
 type Receives uint32
 
-// GiveBack is an option for ChangeVisibility. With it, the call does nothing if the message has been
-// received again. Without it, a standard queue would take the message from its new receiver
-// (rule 7.9).
+// GiveBack is an option for ChangeVisibility. With it, the call returns ErrReceiptHandleExpired if
+// the message has been received again. Without it, a standard queue would take the message from its
+// new receiver (rule 7.9).
 type GiveBack bool
 
 type key[O BeforeLoad | *Retry | Receives | GiveBack] struct{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/engine"
 )
 
 // A lease is the period in which a receiver may handle a message: from the receive to the end of
@@ -21,10 +22,12 @@ type lease struct {
 type subject struct{ group, messageID string }
 
 // The type leases detects receipt handles that the program uses after their visibility timeout has
-// ended. The zero value is ready to use.
+// ended.
 type leases struct {
-	mu       sync.Mutex // guards the fields below
-	byHandle map[string]lease
+	queue memsqs.AnyQueue
+
+	mu       sync.Mutex       // guards the fields below
+	byHandle map[string]lease // by the result of key
 	latest   map[subject]lease
 
 	// late is a warning that the program has used a handle after its lease ended, or "".
@@ -33,6 +36,12 @@ type leases struct {
 	// overlap is a warning that a second receiver got the same message or group before the first
 	// had finished, or "".
 	overlap string
+}
+
+// key returns the same text for both receipt handles of a duplicated message. They share one lease,
+// because a program can extend the timeout with one handle and delete the message with the other.
+func (s *leases) key(receiptHandle string) string {
+	return min(receiptHandle, engine.TwinHandle(s.queue, receiptHandle))
 }
 
 // start records a lease for each message that a receive has returned.
@@ -48,7 +57,7 @@ func (s *leases) start(msgs []memsqs.Message, fifo bool, now time.Time) {
 		if fifo {
 			l.subject = subject{group: m.GroupID}
 		}
-		s.byHandle[m.ReceiptHandle] = l
+		s.byHandle[s.key(m.ReceiptHandle)] = l
 		s.latest[l.subject] = l
 	}
 }
@@ -58,7 +67,8 @@ func (s *leases) start(msgs []memsqs.Message, fifo bool, now time.Time) {
 func (s *leases) use(receiptHandle string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, ok := s.byHandle[receiptHandle]
+	key := s.key(receiptHandle)
+	l, ok := s.byHandle[key]
 	if !ok || !now.After(l.end) {
 		return
 	}
@@ -67,7 +77,7 @@ func (s *leases) use(receiptHandle string, now time.Time) {
 		what, Short(now.Sub(l.end)))
 
 	latest := s.latest[l.subject]
-	receivedAgain := latest.ReceiptHandle != receiptHandle && !latest.start.Before(l.end)
+	receivedAgain := s.key(latest.ReceiptHandle) != key && !latest.start.Before(l.end)
 	if !receivedAgain {
 		return
 	}
@@ -81,13 +91,14 @@ func (s *leases) use(receiptHandle string, now time.Time) {
 func (s *leases) change(receiptHandle string, timeout time.Duration, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l, ok := s.byHandle[receiptHandle]
+	key := s.key(receiptHandle)
+	l, ok := s.byHandle[key]
 	if !ok || timeout == 0 { // a timeout of zero releases the message, which ends the lease
-		delete(s.byHandle, receiptHandle)
+		delete(s.byHandle, key)
 		return
 	}
 	l.end = now.Add(timeout)
-	s.byHandle[receiptHandle] = l
+	s.byHandle[key] = l
 }
 
 // warnings returns the two warnings that [leases.use] records. Either can be empty.
@@ -99,16 +110,16 @@ func (s *leases) warnings() (late, overlap string) {
 
 // WasLate reports whether the program has used a receipt handle after its visibility timeout.
 func (q *Queue) WasLate() bool {
-	late, _ := q.leases.warnings()
+	late, _ := q.Log.leases.warnings()
 	return late != ""
 }
 
 // LatestHandle returns the latest receipt handle of the message with the given id, or "" if it is
 // unknown. In a FIFO queue, it knows only the most recently received message of each group.
 func (q *Queue) LatestHandle(id string) string {
-	q.leases.mu.Lock()
-	defer q.leases.mu.Unlock()
-	for _, l := range q.leases.latest {
+	q.Log.leases.mu.Lock()
+	defer q.Log.leases.mu.Unlock()
+	for _, l := range q.Log.leases.latest {
 		if l.ID == id {
 			return l.ReceiptHandle
 		}

@@ -23,7 +23,7 @@ func (l *Log) EventsOf(message string) []memsqs.Event {
 	var all []memsqs.Event
 	for _, e := range l.events {
 		matches := e.id == message || e.body == message
-		if e.id == "" || !matches {
+		if e.id == "" || !matches || e.Event == eventReordered { // tests count only what the program does
 			continue
 		}
 		if e.Event == eventExtended || e.Event == eventReleased {

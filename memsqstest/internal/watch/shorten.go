@@ -33,7 +33,7 @@ const (
 )
 
 // roundEvents are the events that can happen to a message again and again.
-var roundEvents = []memsqs.Event{memsqs.EventReceived, eventDuplicate, eventExtended, eventReleased, eventTimedOut}
+var roundEvents = []memsqs.Event{memsqs.EventReceived, eventDuplicate, eventReordered, eventExtended, eventReleased, eventTimedOut}
 
 // sumUp makes a long table short by summing up its repetitions. It shows as many rounds of each
 // message as fit into a short table, but always the first.

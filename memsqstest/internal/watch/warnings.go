@@ -17,7 +17,7 @@ const IgnoredFailures = "the Lambda handler reports failed messages, but ReportB
 // Warnings returns the warnings that memsqstest.Queue.CheckWarnings reports. The argument loop is
 // the caller's warning about a busy loop, or "" if there was none.
 func (q *Queue) Warnings(loop string) []string {
-	late, overlap := q.leases.warnings()
+	late, overlap := q.Log.leases.warnings()
 	all := []string{late, overlap, cmp.Or(q.polls.warning(), loop)}
 	all = append(all, q.SlipWarnings()...)
 	all = append(all, q.groupWarning())
