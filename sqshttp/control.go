@@ -25,6 +25,13 @@ type done struct{ Now time.Time }
 // ElasticMQ's path, /health, so that users' existing health checks keep working.
 const localStackHealth = "/_localstack/health"
 
+// isForLocalStack reports whether the request is for one of LocalStack's own routes. Those are no
+// calls of SQS, even if they look like one: a ReceiveMessage at /_aws/sqs/messages hides no message.
+func (c *call) isForLocalStack() bool {
+	path := strings.Trim(c.URL.Path, "/") // "/_aws/" alone can be the URL of a queue
+	return strings.HasPrefix(path, "_aws/") || strings.HasPrefix(path, "_localstack/")
+}
+
 // isHealthCheck reports whether the request is a health check. The path alone does not always tell,
 // because /health can also be the URL of a queue named "health".
 func (c *call) isHealthCheck() bool {

@@ -102,3 +102,32 @@ func TestControlLetsCallsPass(t *testing.T) {
 	require.Equal(t, "OverLimit", code)
 	send(t, s, "q", "fourth")
 }
+
+func TestRoutesOfLocalStackAreNoCalls(t *testing.T) {
+	for _, path := range []string{
+		"/_aws/sqs/messages", "/_aws/sqs/messages/", "//_aws/sqs/messages", "/_aws/sqs/messages/us-east-1/000000000000/q",
+		"/_aws/sns/sms-messages", "/_localstack/health", "/_localstack/state/reset",
+	} {
+		t.Run(path, func(t *testing.T) {
+			s := newServer(t, Options{})
+			send(t, s, "q", "a")
+			inJSON := newRequest(t, "ReceiveMessage", in{"QueueUrl": "q"})
+			inJSON.URL.Path = path
+			inURL, err := http.NewRequest("GET", "http://sqs.test"+path+"?Action=ReceiveMessage&QueueUrl=q", nil)
+			require.NoError(t, err)
+			for _, r := range []*http.Request{inJSON, inURL} {
+				status, _, body := do(t, s, r)
+				require.Equal(t, unknownOperation.status, status)
+				require.Contains(t, body, "/_memsqs/peek")
+			}
+			require.Equal(t, 1, s.Queue("q").Stats().Visible)
+		})
+	}
+
+	s := NewServer(Options{})
+	mustCall[any](t, s, "CreateQueue", in{"QueueName": "_aws"})
+	for _, path := range []string{"/_aws", "/_aws/", "/000000000000/_aws"} {
+		postForm(t, s, path, "Action=SendMessage&MessageBody=m")
+	}
+	require.Equal(t, 3, s.Queue("_aws").Stats().Messages)
+}

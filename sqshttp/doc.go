@@ -67,7 +67,7 @@
 // GET /_memsqs/health is a health check. It works even when Control is not set, and never needs a
 // signature. It returns status 200, or 503 if a queue cannot write to its [Store]. GET /health and
 // GET /_localstack/health return the same status, so health checks written for other emulators keep
-// working.
+// working. The server refuses LocalStack's other routes under /_localstack/ and /_aws/.
 //
 // Set MaxMemory in [Options], and timeouts in the [http.Server]. Web pages in a browser cannot use
 // the server unless their origin is in AllowedOrigins.

@@ -176,6 +176,9 @@ func (c *call) answer() (*http.Response, error) {
 		return c.control(), nil
 	case s.opts.Control && c.isForMetrics():
 		return c.metrics(), nil
+	case c.isForLocalStack():
+		err = unknownOperation.errorf("memsqs does not serve LocalStack's route %.100q. To see messages without receiving them, "+
+			"use GET %speek?queue=NAME, which needs -control or Options.Control.", r.URL.Path, controlPath)
 	default:
 		out, err = c.do()
 		if err != nil && c.otherService() != "" {

@@ -52,7 +52,8 @@ type Options struct {
 	//
 	// The date of a signature must be within 15 minutes of the server's time, so a client's first
 	// request can fail if you set Clock. Most AWS SDKs then take the time from the reply and retry,
-	// but the SDK for Python does not.
+	// but the SDK for Python does not. A presigned URL is valid for as long as its X-Amz-Expires
+	// says, or for 15 minutes if it has none.
 	Verify map[string]string
 
 	// MaxMemory limits the heap of the whole process, in bytes. At the limit, sends fail with

@@ -71,8 +71,10 @@ func (c *call) verify() error {
 		date = query.Get("X-Amz-Date")
 		signedHeaders = query.Get("X-Amz-SignedHeaders")
 		signature = query.Get("X-Amz-Signature")
-		seconds, _ := strconv.Atoi(query.Get("X-Amz-Expires"))
-		expires = time.Duration(min(seconds, 7*24*3600)) * time.Second
+		if query.Has("X-Amz-Expires") { // the signer of the AWS SDK for Go adds none by itself
+			seconds, _ := strconv.Atoi(query.Get("X-Amz-Expires"))
+			expires = time.Duration(min(seconds, 7*24*3600)) * time.Second
+		}
 	default:
 		return accessDenied.errorf("Access to the resource %s is denied: the request has no signature.", c.URL.Path)
 	}

@@ -15,6 +15,7 @@ import (
 const (
 	headerSignature    = "12ae63d18c4e9cf9229e119958f9f61f30e09444b5126840a8ba13ee1efb879d"
 	presignedSignature = "0b965deb9d7281c295171168dbaade85bb1d4fe8f0addc386ebb9deb633a5aa5"
+	noExpirySignature  = "ac49899792f0da6b35de7470d9563d5d0abeb215b2c7719d656fc521a4f1e868"
 )
 
 var signedAt = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -38,6 +39,13 @@ func presignedRequest(t *testing.T) *http.Request {
 		"&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=AKIDEXAMPLE%2F20260102%2Feu-west-1%2Fsqs%2Faws4_request&X-Amz-Date=20260102T030405Z"+
 		"&X-Amz-Expires=60&X-Amz-SignedHeaders=host&a-b=2&a=3&a=1&z=~%20x%2A%2F&X-Amz-Signature="+presignedSignature, nil)
 	require.NoError(t, err)
+	return r
+}
+
+// presignedWithoutExpiry is like presignedRequest, without X-Amz-Expires.
+func presignedWithoutExpiry(t *testing.T) *http.Request {
+	r := presignedRequest(t)
+	r.URL.RawQuery = strings.NewReplacer("&X-Amz-Expires=60", "", presignedSignature, noExpirySignature).Replace(r.URL.RawQuery)
 	return r
 }
 
@@ -68,6 +76,7 @@ func TestTimeOfASignature(t *testing.T) {
 	}{
 		{signedRequest, -15 * time.Minute, 15 * time.Minute},
 		{presignedRequest, -15 * time.Minute, time.Minute},
+		{presignedWithoutExpiry, -15 * time.Minute, 15 * time.Minute},
 	} {
 		require.Equal(t, "SignatureDoesNotMatch", errorAt(t, c.first-time.Second, c.request(t)))
 		require.Equal(t, accepted, errorAt(t, c.first, c.request(t)))
@@ -118,7 +127,7 @@ func TestInvalidSignatures(t *testing.T) {
 		})
 	}
 
-	for _, change := range [][2]string{{"a=3", "a=4"}, {"X-Amz-Expires=60", "X-Amz-Expires=x"}, {"X-Amz-Expires=60", "X-Amz-Expires=-1"}} {
+	for _, change := range [][2]string{{"a=3", "a=4"}, {"X-Amz-Expires=60", "X-Amz-Expires=x"}, {"X-Amz-Expires=60", "X-Amz-Expires=-1"}, {"&X-Amz-Expires=60", ""}} {
 		r := presignedRequest(t)
 		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, change[0], change[1], 1)
 		require.Equal(t, "SignatureDoesNotMatch", errorAt(t, 0, r), change)

@@ -2,6 +2,7 @@ package sqshttp
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -85,4 +86,45 @@ func TestHealthAfterAFailedDelete(t *testing.T) {
 	status, body := control(t, s, "GET", "health")
 	require.Equal(t, http.StatusServiceUnavailable, status)
 	require.Contains(t, body, "no space left on device")
+}
+
+// storeWithPairs returns a store with n queues, half of which are the dead-letter queues of the others.
+func storeWithPairs(t testing.TB, n int) *memoryStore {
+	store := &memoryStore{metadata: make(map[string]string)}
+	s := NewServer(Options{})
+	require.NoError(t, s.Restore(store))
+	for i := range n / 2 {
+		dead := fmt.Sprint("dead-", i)
+		mustCall[any](t, s, "CreateQueue", in{"QueueName": dead})
+		mustCall[any](t, s, "CreateQueue", in{"QueueName": fmt.Sprint("q-", i), "Attributes": in{"RedrivePolicy": redrivePolicy(dead, "5")}})
+	}
+	return store
+}
+
+// The test counts allocations, because their number does not depend on the machine's load.
+func TestRestoreIsLinearInDeadLetterQueues(t *testing.T) {
+	cost := func(n int) float64 {
+		store := storeWithPairs(t, n)
+		var s *Server
+		allocations := testing.AllocsPerRun(1, func() {
+			s = NewServer(Options{})
+			require.NoError(t, s.Restore(store))
+		})
+		for i := range n / 2 {
+			require.Same(t, s.Queue(fmt.Sprint("dead-", i)), s.Queue(fmt.Sprint("q-", i)).Config().DeadLetterQueue)
+		}
+		return allocations
+	}
+	require.Less(t, cost(600), 15*cost(60))
+}
+
+func BenchmarkRestore(b *testing.B) {
+	for _, n := range []int{400, 4000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			store := storeWithPairs(b, n)
+			for b.Loop() {
+				require.NoError(b, NewServer(Options{}).Restore(store))
+			}
+		})
+	}
 }
