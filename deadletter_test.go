@@ -307,8 +307,9 @@ func TestDeadLetterConfig(t *testing.T) {
 		{standard, fifo, 1, "DeadLetterQueue is a *memsqs.FIFOQueue"},
 		{fifo, standard, 1, "must be of the same kind"},
 		{standard, nil, 1, "DeadLetterQueue is nil"},
-		{standard, (*memsqs.Queue)(nil), 1, "DeadLetterQueue is nil"},
-		{fifo, (*memsqs.FIFOQueue)(nil), 1, "DeadLetterQueue is nil"},
+		{standard, (*memsqs.Queue)(nil), 0, "DeadLetterQueue is nil inside a *memsqs.Queue; create that queue first"},
+		{standard, (*memsqs.Queue)(nil), 1, "DeadLetterQueue is nil inside a *memsqs.Queue; create that queue first"},
+		{fifo, (*memsqs.FIFOQueue)(nil), 1, "DeadLetterQueue is nil inside a *memsqs.FIFOQueue; create that queue first"},
 	} {
 		err := tt.q.Configure(func(cfg *memsqs.Config) { cfg.DeadLetterQueue, cfg.MaxReceiveCount = tt.dead, tt.count })
 		if tt.problem == "" {

@@ -90,6 +90,52 @@ func TestMemoryOfRepeatedAttributes(t *testing.T) {
 	require.LessOrEqual(t, mixed, (repeated+unique)/2+20)
 }
 
+// The test prints the table of docs/performance.md.
+func TestMemoryWithTwoAttributes(t *testing.T) {
+	skipIfHeapDiffers(t)
+	const n = 125_000 // as in TestMemoryOfWaitingMessages
+	ids := make([]string, n)
+	for i := range ids {
+		ids[i] = strconv.Itoa(i)
+	}
+	for _, test := range []struct {
+		name            string
+		groups, tenants int // no groups means a standard queue
+		bytes           int64
+	}{
+		{"standard, same attributes", 0, 1, 280},
+		{"standard, own attributes", 0, n, 489},
+		{"one group, same attributes", 1, 1, 354},
+		{"one group, own attributes", 1, n, 563},
+		{"own group, same attributes", n, 1, 499},
+		{"own group, own attributes", n, n, 708},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			var q queue = newQueue(t, memsqs.Config{})
+			if test.groups > 0 {
+				q = newFIFOQueue(t, memsqs.Config{})
+			}
+			before := heapInUse()
+			for i, id := range ids {
+				in := memsqs.SendInput{Body: "a", Attributes: map[string]memsqs.Attribute{
+					"kind":   {DataType: "String", StringValue: "order"},
+					"tenant": {DataType: "String", StringValue: ids[i%test.tenants]},
+				}}
+				if q.FIFO() {
+					in.GroupID = ids[i%test.groups]
+					in.DeduplicationID = id
+				}
+				if _, err := q.Send(t.Context(), in); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got := (heapInUse() - before) / n
+			t.Logf("%d bytes per message", got)
+			require.LessOrEqual(t, got, test.bytes*105/100)
+		})
+	}
+}
+
 func TestAllocationsOfCycle(t *testing.T) {
 	skipIfHeapDiffers(t)
 	q, fifo := newQueue(t, memsqs.Config{}), newFIFOQueue(t, memsqs.Config{})

@@ -94,11 +94,14 @@ func TestDockerfileAndComposeExample(t *testing.T) {
 // The test runs that step of the Dockerfile outside Docker, and compares its result with the modules
 // that the binary names.
 func TestDockerfileCollectsTheLicences(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the test needs sh")
+	}
 	goroot, err := exec.Command("go", "env", "GOROOT").Output()
 	require.NoError(t, err)
 	_, err = os.Stat(filepath.Join(strings.TrimSpace(string(goroot)), "LICENSE"))
-	if runtime.GOOS == "windows" || err != nil {
-		t.Skip("the test needs sh, and a Go that has its LICENSE where the official one has it")
+	if err != nil {
+		t.Skip("the test needs a Go that has its LICENSE where the official one has it")
 	}
 	script := findInFile(t, "../../Dockerfile", `^RUN (set -e;(?:.*\\\n)+.*)`)[0]
 	out := t.TempDir()
