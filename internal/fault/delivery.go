@@ -97,12 +97,12 @@ func (q *Queue) applyWaitingRule(ctx context.Context, deciders []decider, in mem
 // result of the receive. It logs the failure only if it has an effect.
 func (q *Queue) change(ctx context.Context, deciders []decider, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
 	d := deciders[slices.IndexFunc(deciders, func(d decider) bool { return d.picked != "" })]
+	if d.plan.ended.Load() { // the receive has outlived the rule's test
+		return msgs
+	}
 	owner := d.plan
 	if d.note == nil { // the rule is the server's, so its effect ends with the newest test, if any
 		owner = deciders[len(deciders)-1].plan
-	}
-	if d.plan.ended.Load() {
-		return msgs
 	}
 	for _, plan := range plans(q) {
 		plan.follow(&q.held)
@@ -122,7 +122,7 @@ func (q *Queue) change(ctx context.Context, deciders []decider, in memsqs.Receiv
 		return msgs
 	}
 	d.tell("ReceiveMessage", Reorder)
-	q.held.hold(delivery{Message: msgs[0], failure: Reorder, owner: owner})
+	q.held.hold(msgs[0], owner)
 	return later
 }
 
@@ -131,7 +131,7 @@ func (q *Queue) change(ctx context.Context, deciders []decider, in memsqs.Receiv
 func (q *Queue) duplicate(deciders []decider, owner *Plan, msgs []memsqs.Message) {
 	for _, m := range msgs {
 		twin := engine.TwinHandle(q.anyQueue, m.ReceiptHandle)
-		q.held.holdCopy(delivery{Message: m, failure: Duplicate, owner: owner}, twin)
+		q.held.holdCopy(m, twin, owner)
 	}
 	for _, d := range deciders {
 		d.plan.mu.Lock()

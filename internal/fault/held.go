@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,12 +21,11 @@ type holder struct {
 	mu   sync.Mutex // guards the fields below
 	held []delivery // oldest first
 
-	// The other fields are only for the tests that wait. A server without tests leaves inUse empty,
-	// or it would keep each undeleted duplicate forever.
-	hasTest  bool
-	inUse    []delivery
-	seenAt   time.Time              // when the program last got a message of inUse, or made a call for one
-	longest  time.Duration          // the longest time for which the program has had such a message
+	// The other fields serve await. The map inUse is nil until a test follows the holder, because a
+	// server without tests would otherwise keep each undeleted duplicate forever.
+	inUse    map[string]delivery    // by receipt handle
+	seenAt   time.Time              // when the program last got such a message, or made a call for one
+	longest  time.Duration          // the longest time for which the program has had one
 	hasNews  bool                   // true if seenAt was set after await last returned
 	sleepers map[chan struct{}]bool // has a channel for each sleeping await; wake closes them
 }
@@ -41,28 +41,19 @@ type delivery struct {
 func (d delivery) isDuplicate() bool { return d.failure == Duplicate }
 func (d delivery) hasEnded() bool    { return d.owner.ended.Load() }
 
-// lock locks h, and forgets the deliveries of tests that have ended.
-func (h *holder) lock() {
-	h.mu.Lock()
-	h.held = slices.DeleteFunc(h.held, delivery.hasEnded)
-	h.inUse = slices.DeleteFunc(h.inUse, delivery.hasEnded)
-}
-
 // hold keeps a reordered message for the next receive.
-func (h *holder) hold(d delivery) {
-	h.lock()
+func (h *holder) hold(m memsqs.Message, owner *Plan) {
+	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.held = append(h.held, d)
+	h.held = append(h.held, delivery{Message: m, failure: Reorder, owner: owner})
 }
 
-// holdCopy keeps a copy of the delivery d for the next receive. The copy gets the given receipt
-// handle.
-func (h *holder) holdCopy(d delivery, receiptHandle string) {
-	h.lock()
+// holdCopy records that the program gets m, and keeps a copy with the given receipt handle for the
+// next receive.
+func (h *holder) holdCopy(m memsqs.Message, receiptHandle string, owner *Plan) {
+	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.isBusy() {
-		h.longest = 0 // it may come from another test
-	}
+	d := delivery{Message: m, failure: Duplicate, owner: owner}
 	h.use(d)
 	d.ReceiptHandle = receiptHandle
 	d.ReceiveCount++
@@ -71,8 +62,9 @@ func (h *holder) holdCopy(d delivery, receiptHandle string) {
 
 // take removes and returns up to n held messages.
 func (h *holder) take(n int) []delivery {
-	h.lock()
+	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.held = slices.DeleteFunc(h.held, delivery.hasEnded)
 	n = min(n, len(h.held))
 	taken := slices.Clone(h.held[:n])
 	h.held = slices.Delete(h.held, 0, n)
@@ -84,21 +76,55 @@ func (h *holder) take(n int) []delivery {
 	return taken
 }
 
+// purge drops the held messages.
+func (h *holder) purge() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.held = nil
+	h.wake()
+}
+
 // use records that the program gets d. h.mu must be held.
 func (h *holder) use(d delivery) {
-	if h.hasTest {
+	if h.inUse != nil {
 		d.since = time.Now()
-		h.inUse = append(h.inUse, d)
+		h.inUse[d.ReceiptHandle] = d
 		h.seenAt = d.since
 		h.hasNews = true
 	}
 }
 
-// deleting records that the program deletes messages. They stay in use until end is called. The
-// result of the delete does not matter, because the handlers have returned in any case.
+// calling records that the program starts a call with a receipt handle. It must run before that
+// call can empty the queue, because await then decides from seenAt whether to wait.
+func (h *holder) calling(receiptHandle string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if d, ok := h.inUse[receiptHandle]; ok {
+		h.seenAt = time.Now()
+		h.hasNews = true
+		h.longest = max(h.longest, h.seenAt.Sub(d.since))
+	}
+}
+
+// finish records that the program has finished with a delivery.
+func (h *holder) finish(receiptHandle string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.inUse, receiptHandle)
+	h.wake()
+}
+
+// deleting records a delete, and returns a function to call at its end. The result of the delete
+// does not matter, because the handlers have returned in any case.
 func (h *holder) deleting(receiptHandles ...string) (end func()) {
-	h.see(receiptHandles...)
-	return func() { h.finish(receiptHandles) }
+	for _, handle := range receiptHandles {
+		h.calling(handle)
+	}
+	return func() {
+		for _, handle := range receiptHandles {
+			h.finish(handle)
+		}
+	}
 }
 
 // changing is like deleting, for changes of visibility timeouts. A change that can be a heartbeat
@@ -106,61 +132,43 @@ func (h *holder) deleting(receiptHandles ...string) (end func()) {
 func (h *holder) changing(changes ...memsqs.VisibilityChange) (end func()) {
 	var released []string
 	for _, c := range changes {
-		h.see(c.ReceiptHandle)
 		if c.Timeout == 0 || c.Failure != (memsqs.Failure{}) {
 			released = append(released, c.ReceiptHandle)
+		} else {
+			h.calling(c.ReceiptHandle)
 		}
 	}
-	return func() { h.finish(released) }
+	return h.deleting(released...)
 }
 
-// see records the start of a call. It must run before the call can empty the queue, because await
-// then decides from seenAt whether to wait.
-func (h *holder) see(receiptHandles ...string) {
-	h.lock()
+// await waits until no duplicated message is held or in use, the holder's patience has ended, or
+// the deadline has passed. It reports whether the program has done anything with a duplicated
+// message since await last returned.
+func (h *holder) await(deadline time.Time) (hasNews bool) {
+	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, handle := range receiptHandles {
-		if i := h.index(handle); i >= 0 {
-			h.seenAt = time.Now()
-			h.hasNews = true
-			h.longest = max(h.longest, h.seenAt.Sub(h.inUse[i].since))
+	h.held = slices.DeleteFunc(h.held, delivery.hasEnded)
+	maps.DeleteFunc(h.inUse, func(_ string, d delivery) bool { return d.hasEnded() })
+	for h.hasDuplicates() && time.Now().Before(deadline) {
+		left := time.Until(h.seenAt.Add(h.patience()))
+		if left <= 0 {
+			clear(h.inUse) // or these deliveries would prolong the wait for the next duplicate
+			break
 		}
+		h.sleep(min(left, time.Until(deadline)))
 	}
+	hasNews = h.hasNews
+	h.hasNews = false
+	return hasNews
 }
 
-// finish records that messages are no longer in use.
-func (h *holder) finish(receiptHandles []string) {
-	h.lock()
-	defer h.mu.Unlock()
-	for _, handle := range receiptHandles {
-		if i := h.index(handle); i >= 0 {
-			h.inUse = slices.Delete(h.inUse, i, i+1)
-			h.wake()
-		}
-	}
-}
-
-// index returns the position of a receipt handle in h.inUse, or -1. h.mu must be held.
-func (h *holder) index(receiptHandle string) int {
-	return slices.IndexFunc(h.inUse, func(d delivery) bool { return d.ReceiptHandle == receiptHandle })
-}
-
-// purge drops the held messages.
-func (h *holder) purge() {
-	h.lock()
-	defer h.mu.Unlock()
-	h.held = nil
-	h.wake()
-}
-
-// isBusy reports whether a delivery of a duplicated message is held or in use. h.mu must be held.
-func (h *holder) isBusy() bool {
+// hasDuplicates reports whether a duplicated message is held or in use. h.mu must be held.
+func (h *holder) hasDuplicates() bool {
 	return len(h.inUse) > 0 || slices.ContainsFunc(h.held, delivery.isDuplicate)
 }
 
-// patience returns how long a silent program may still be on its way to finish a duplicate. There
-// must be a limit, because a correct program need not receive or delete the copy. h.mu must be
-// held.
+// patience returns how long await waits for the program's next step. There must be a limit, because
+// a correct program need not receive or delete a copy. h.mu must be held.
 func (h *holder) patience() time.Duration {
 	least := 2 * time.Second // enough for a worker that pauses for a second between its receives
 	if InBubble() {
@@ -172,37 +180,16 @@ func (h *holder) patience() time.Duration {
 	return max(least, 2*h.longest) // one delivery of a message should take about as long as the other
 }
 
-// await waits until h is not busy, its patience has ended, or the deadline has passed. It reports
-// whether the program has done anything with a duplicated message since await last returned.
-func (h *holder) await(deadline time.Time) (hasNews bool) {
-	h.lock()
-	defer h.mu.Unlock()
-	for h.isBusy() && time.Now().Before(deadline) {
-		left := time.Until(h.seenAt.Add(h.patience()))
-		if left <= 0 {
-			h.inUse = nil // or these deliveries would prolong the wait for the next duplicate
-			break
-		}
-		h.sleep(min(left, time.Until(deadline)))
-	}
-	hasNews = h.hasNews
-	h.hasNews = false
-	return hasNews
-}
-
 // sleep unlocks h until wake is called or d has passed. h.mu must be held.
 func (h *holder) sleep(d time.Duration) {
-	woken := make(chan struct{}) // no channel may outlive this call, because it belongs to a bubble
-	if h.sleepers == nil {
-		h.sleepers = make(map[chan struct{}]bool)
-	}
+	woken := make(chan struct{}) // it must not outlive this call, because it can belong to a bubble
 	h.sleepers[woken] = true
 	h.mu.Unlock()
 	select {
 	case <-woken:
 	case <-time.After(d):
 	}
-	h.lock()
+	h.mu.Lock()
 	delete(h.sleepers, woken)
 }
 
@@ -216,14 +203,19 @@ func (h *holder) wake() {
 
 // follow tells the test of p about h. The test cannot find h by itself if h belongs to a server.
 func (p *Plan) follow(h *holder) {
-	h.mu.Lock()
-	h.hasTest = true
-	h.mu.Unlock()
-
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.Contains(p.holders, h) {
-		p.holders = append(p.holders, h)
+	if slices.Contains(p.holders, h) {
+		return
+	}
+	p.holders = append(p.holders, h)
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.longest = 0 // it comes from an earlier test
+	if h.inUse == nil {
+		h.inUse = make(map[string]delivery)
+		h.sleepers = make(map[chan struct{}]bool)
 	}
 }
 
@@ -250,8 +242,8 @@ func (p *Plan) Purged() {
 	}
 }
 
-// Purged is like [Plan.Purged], for the Queue of a server, which may have no test. It is no method,
-// because a memsqstest.Queue would export it.
+// Purged is like [Plan.Purged], for the Queue of a server, which may have no test. It is not a
+// method, because a memsqstest.Queue would export it.
 func Purged(q *Queue) { q.held.purge() }
 
 // End tells p that its test has ended. Queues then drop the messages that they hold for that test,
