@@ -1,9 +1,6 @@
 package memsqs
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // This file implements fair queues (section 17 of docs/sqs-behaviour.md). In a standard queue, each
 // message group is a tenant. A tenant with many messages in flight is noisy, and the others are
@@ -27,7 +24,8 @@ type tenant struct {
 // noisyMessages is the default NoisyThreshold. A tenant becomes noisy after a receive if all of
 // these are true:
 //   - It has at least NoisyThreshold messages in flight.
-//   - It has more than a tenth of all messages in flight.
+//   - It has more than a tenth of all messages in flight. If NoisyThreshold is set, that total
+//     leaves out the messages that wait for a retry.
 //   - It still has visible messages.
 //
 // It becomes quiet again when it has no visible messages, or has had none in flight for noisyTime.
@@ -108,8 +106,16 @@ func (o *order) countInFlight(m *message, n int, now int64) {
 }
 
 // markNoisy makes the tenants of received messages noisy if they have too many in flight.
-func (o *order) markNoisy(batch []*message, allInFlight, threshold int) {
-	threshold = cmp.Or(threshold, noisyMessages)
+//
+// A queue with its own threshold has few handlers, and ten handlers could never hold a tenth beside
+// a hundred retrying messages. So the total of such a queue leaves those messages out. They still
+// count for their own tenant, because its retries compete with other tenants for the handlers.
+func (o *order) markNoisy(batch []*message, allInFlight, retrying, threshold int) {
+	if threshold == 0 {
+		threshold = noisyMessages
+	} else {
+		allInFlight -= retrying
+	}
 	for _, m := range batch {
 		t := m.tenant()
 		if t == nil || t.noisy {

@@ -77,3 +77,61 @@ func TestNoisyThreshold(t *testing.T) {
 	_, err = memsqs.NewFIFOQueue(memsqs.Config{NoisyThreshold: 5})
 	requireRefused(t, err, memsqs.ErrInvalidConfig, "only for standard queues")
 }
+
+// failMessages leaves n messages of a tenant in a backoff. The queue must have no visible messages.
+func failMessages(t *testing.T, q *memsqs.Queue, tenant string, n int) {
+	for range n {
+		sendInput(t, q, memsqs.SendInput{Body: tenant, GroupID: tenant})
+		m := receive(t, q, memsqs.ReceiveInput{})[0]
+		change := memsqs.VisibilityChange{ReceiptHandle: m.ReceiptHandle, Timeout: time.Hour, Failure: memsqs.Failure{Error: "down"}}
+		require.NoError(t, q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{change}))
+	}
+}
+
+// A tenant has 30 messages in flight, beside 500 of another tenant (rule 17.2).
+func TestNoisyThresholdLeavesRetriesOutOfTheTotal(t *testing.T) {
+	for name, tt := range map[string]struct {
+		threshold    int
+		retriesStart bool
+		noisy        []string
+	}{
+		"the rule of SQS":     {threshold: 0},
+		"a low threshold":     {threshold: 2, noisy: []string{"flood"}},
+		"a threshold of 30":   {threshold: 30, noisy: []string{"flood"}},
+		"the retries started": {threshold: 2, retriesStart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newQueue(t, memsqs.Config{NoisyThreshold: tt.threshold})
+				failMessages(t, q, "broken", 500)
+				if tt.retriesStart {
+					time.Sleep(time.Hour)
+					for range 50 {
+						receive(t, q, memsqs.ReceiveInput{MaxMessages: 10})
+					}
+				}
+				for range 100 {
+					sendInput(t, q, memsqs.SendInput{Body: "flood", GroupID: "flood"})
+				}
+				for range 3 {
+					receive(t, q, memsqs.ReceiveInput{MaxMessages: 10})
+				}
+				require.Equal(t, tt.noisy, q.Stats().Noisy)
+			})
+		})
+	}
+}
+
+// With one handler, only its retries can show that a tenant takes more than its share.
+func TestRetriesCountForTheirOwnTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, memsqs.Config{NoisyThreshold: 2})
+		failMessages(t, q, "broken", 5)
+		for _, tenant := range []string{"broken", "broken", "quiet"} {
+			sendInput(t, q, memsqs.SendInput{Body: tenant, GroupID: tenant})
+		}
+		deleteAll(t, q, receive(t, q, memsqs.ReceiveInput{})...)
+		time.Sleep(10 * time.Minute) // The tenant still has messages in flight, so it stays noisy.
+		require.Equal(t, []string{"quiet"}, bodies(receive(t, q, memsqs.ReceiveInput{})))
+	})
+}

@@ -46,6 +46,9 @@ type modelMessage struct {
 	receive         *modelReceive // the latest, unless the message has changed since
 	earlierReceives int           // in other queues
 	source          *modelQueue   // from which it came as a dead letter, or nil
+
+	failure  memsqs.Failure // the latest
+	retrying bool           // it has failed, and has not been received since
 }
 
 const (
@@ -311,18 +314,28 @@ func (q *modelQueue) take(r *modelReceive) []*modelMessage {
 			m.FirstReceivedAt = time.Now()
 		}
 		m.receivedAt = time.Now()
+		m.retrying = false
 		m.ReceiptHandle = fmt.Sprint(m.ID, "/", m.ReceiveCount)
 		q.handles[m.ReceiptHandle] = m
 	}
 	q.putInFlight(batch, *r.VisibilityTimeout, r)
 	q.totals.Received += uint64(len(batch))
 	for _, m := range batch {
-		n := q.countOf(m.GroupID, memsqs.InFlight)
-		if n >= modelNoisyMessages && 10*n > q.count(memsqs.InFlight) && q.countOf(m.GroupID, memsqs.Visible) > 0 {
+		if q.hasTooManyInFlight(m.GroupID) && q.countOf(m.GroupID, memsqs.Visible) > 0 {
 			q.tenant(m).noisy = true
 		}
 	}
 	return batch
+}
+
+// hasTooManyInFlight reports whether a tenant has enough messages in flight to be noisy (rule 17.2).
+func (q *modelQueue) hasTooManyInFlight(groupID string) bool {
+	own := q.countOf(groupID, memsqs.InFlight)
+	total := q.count(memsqs.InFlight)
+	if q.cfg.NoisyThreshold > 0 {
+		total -= q.countRetrying()
+	}
+	return own >= cmp.Or(q.cfg.NoisyThreshold, modelNoisyMessages) && 10*own > total
 }
 
 // isDeadLetter reports whether the next receive moves m to the dead-letter queue (rule 15.1).
@@ -466,6 +479,10 @@ func (q *modelQueue) changeVisibility(changes []memsqs.VisibilityChange) []error
 		default: // even if the message is visible (rule 7.8)
 			q.hide(m, c.Timeout, memsqs.InFlight)
 		}
+		if errs[i] == nil && c.Failure.Error != "" && c.ReceiptHandle == m.ReceiptHandle {
+			m.failure = c.Failure
+			m.retrying = true
+		}
 	}
 	q.update()
 	return errs
@@ -517,6 +534,7 @@ func (q *modelQueue) move(m *modelMessage, to *modelQueue, arrive func()) {
 func (q *modelQueue) moveToDeadLetterQueue(m *modelMessage) {
 	to, dead := q.deadLetterQueue, *m // it keeps its id, its receive count and its retention (rules 15.3 to 15.6)
 	dead.source, dead.DeadLetterSource, dead.earlierReceives = q, q.cfg.Name, m.ReceiveCount
+	dead.retrying = false
 	if q.fifo {
 		dead.DeduplicationID = m.ID // rule 15.4
 		dead.stored = time.Now()    // its retention starts again (rule 15.6)
@@ -630,10 +648,22 @@ func (q *modelQueue) count(s memsqs.State) int {
 	return n
 }
 
+// countRetrying returns the number of messages in flight that wait for a retry.
+func (q *modelQueue) countRetrying() int {
+	n := 0
+	for _, m := range q.messages {
+		if m.state == memsqs.InFlight && m.retrying {
+			n++
+		}
+	}
+	return n
+}
+
 func (q *modelQueue) stats() memsqs.Stats {
 	s := q.totals
 	s.Name, s.Messages, s.Waiting = q.cfg.Name, len(q.messages), len(q.waiting)
 	s.Visible, s.Delayed, s.InFlight = q.count(memsqs.Visible), q.count(memsqs.Delayed), q.count(memsqs.InFlight)
+	s.Retrying = q.countRetrying()
 	groups := make(map[string]bool)
 	for _, m := range q.messages {
 		groups[m.GroupID] = true
@@ -657,7 +687,7 @@ func (q *modelQueue) stats() memsqs.Stats {
 func (q *modelQueue) peek() []memsqs.MessageState {
 	var states []memsqs.MessageState
 	for _, m := range q.messages {
-		s := memsqs.MessageState{Message: m.Message, State: m.state, ReceivedTooOften: q.isDeadLetter(m)}
+		s := memsqs.MessageState{Message: m.Message, State: m.state, ReceivedTooOften: q.isDeadLetter(m), Failure: m.failure, Retrying: m.retrying}
 		s.ReceiptHandle, s.InvisibleUntil = "", time.Time{}
 		if m.state != memsqs.Visible {
 			s.InvisibleUntil = m.due

@@ -324,7 +324,8 @@ func (c *comparison) changeVisibility(q *comparedQueue) {
 		if m := q.model.handles[handle]; m != nil && c.next(4) == 0 { // about the longest that is allowed
 			timeout = min(max(0, maxTimeout(m)+pick[time.Duration](&c.script, -1, 0, 1)), 12*time.Hour)
 		}
-		changes = append(changes, memsqs.VisibilityChange{ReceiptHandle: handle, Timeout: timeout})
+		failure := memsqs.Failure{Error: pick(&c.script, "", "down", "busy")}
+		changes = append(changes, memsqs.VisibilityChange{ReceiptHandle: handle, Timeout: timeout, Failure: failure})
 	}
 	want := q.model.changeVisibility(changes)
 	c.logf("%v.ChangeVisibility(%v) = %v", q, changes, want)
@@ -332,7 +333,7 @@ func (c *comparison) changeVisibility(q *comparedQueue) {
 	for i, change := range changes {
 		changes[i].ReceiptHandle = cmp.Or(c.ids[change.ReceiptHandle], change.ReceiptHandle)
 	}
-	if len(changes) == 1 {
+	if len(changes) == 1 && changes[0].Failure.Error == "" {
 		c.requireErrors(want, q.ChangeVisibility(c.t.Context(), changes[0].ReceiptHandle, changes[0].Timeout))
 	} else {
 		c.requireErrors(want, q.ChangeVisibilityBatch(c.t.Context(), changes))
@@ -343,7 +344,7 @@ func (c *comparison) changeVisibility(q *comparedQueue) {
 func (c *comparison) configure(q *comparedQueue) {
 	cfg, deadLetterQueue := q.model.cfg, q.model.deadLetterQueue
 	field := pick(&c.script, "Delay", "VisibilityTimeout", "WaitTime", "Retention", "MaxInFlight", "MaxMessageSize",
-		"DeadLetterQueue", "DeadLetterQueue", "ContentBasedDeduplication", "DeduplicationScope")
+		"DeadLetterQueue", "DeadLetterQueue", "ContentBasedDeduplication", "DeduplicationScope", "NoisyThreshold")
 	switch field {
 	case "Delay":
 		cfg.Delay = pick(&c.script, 0, 5*time.Second, 10*time.Second, time.Minute)
@@ -366,6 +367,10 @@ func (c *comparison) configure(q *comparedQueue) {
 	case "DeduplicationScope":
 		if q.FIFO() {
 			cfg.DeduplicationScope = memsqs.DeduplicateGroup - cfg.DeduplicationScope
+		}
+	case "NoisyThreshold":
+		if !q.FIFO() {
+			cfg.NoisyThreshold = pick(&c.script, 0, 1, 1, 2)
 		}
 	}
 	if c.slow { // the answers can differ from the model while messages expire or move
