@@ -20,7 +20,9 @@ import (
 //
 // The Consumer checks its MaxReceiveCount only when an attempt has failed, so that setting does not
 // stop a message that kills the process. To drop such a message too, let the handler check the
-// message's ReceiveCount first, and return a Permanent error if the count is above the limit.
+// message's ReceiveCount first, and return a Permanent error if the count is above the limit. In a
+// dead-letter queue, use [memsqs.Progress] instead, because the ReceiveCount of a dead letter
+// includes the attempts in its first queue.
 //
 // The Consumer's queue can have a dead-letter queue and a MaxReceiveCount of its own. A message
 // goes to that dead-letter queue only if it reaches the queue's limit before the Consumer's limit.

@@ -35,7 +35,7 @@ func newBestEffortConsumer(jobs pubsub.Receiver) *pubsub.Consumer {
 	c.MaxReceiveCount = 3
 	handle := c.Handler
 	c.Handler = func(ctx context.Context, m memsqs.Message) error {
-		if m.ReceiveCount > c.MaxReceiveCount { // The job may have killed the process.
+		if attemptOf(ctx, m) > c.MaxReceiveCount { // The job may have killed the process.
 			return pubsub.Permanent(errors.New("no attempts are left; a crash or a shutdown may have interrupted the last one"))
 		}
 		return handle(ctx, m)
@@ -43,16 +43,29 @@ func newBestEffortConsumer(jobs pubsub.Receiver) *pubsub.Consumer {
 	return c
 }
 
+// attemptOf returns the number of this attempt in the job's current queue, or 0 if it is unknown.
+func attemptOf(ctx context.Context, m memsqs.Message) int {
+	attempt, _, err := memsqs.Progress(pubsub.QueueOf(ctx).Local, m.ReceiptHandle)
+	switch {
+	case err == nil: // The queue is in this process.
+		return attempt
+	case m.DeadLetterSource != "": // ReceiveCount includes the attempts in that queue.
+		return 0
+	}
+	return m.ReceiveCount
+}
+
 func withLimits(route pubsub.Route, attempts int, timeout time.Duration) pubsub.Route {
 	handle := route.Handler
 	route.Handler = func(ctx context.Context, m memsqs.Message) error {
-		if m.ReceiveCount > attempts { // The last attempt has ended in a panic, a crash or a shutdown.
+		attempt := attemptOf(ctx, m)
+		if attempt > attempts { // The last attempt has ended in a panic, a crash or a shutdown.
 			return pubsub.Permanent(errors.New("no attempts are left; a crash or a shutdown may have interrupted the last one"))
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		err := handle(ctx, m)
-		if err != nil && m.ReceiveCount >= attempts {
+		if err != nil && attempt >= attempts {
 			return pubsub.Permanent(err)
 		}
 		return err
