@@ -189,7 +189,7 @@ func TestRecipesAreCurrent(t *testing.T) {
 	}
 	forFIFO := strings.NewReplacer("durable.", "", "moveMessages", "moveFIFOMessages", "store.Queue(", "store.FIFOQueue(")
 	require.Contains(t, string(source), forFIFO.Replace(codeBlocks(page, "go")[1]))
-	require.Len(t, codeBlocks(page, "sh"), 7, "a new recipe needs a test")
+	require.Len(t, codeBlocks(page, "sh"), 8, "a new recipe needs a test")
 	mod, err := os.ReadFile("go.mod")
 	require.NoError(t, err)
 	for _, name := range []string{"sqlite", "libc"} {
@@ -260,6 +260,9 @@ func TestRecipeRenameForgetsTheSourceOfDeadLetters(t *testing.T) {
 	require.Empty(t, renamed.Peek(1)[0].DeadLetterSource)
 }
 
+// countSecrets is a script that counts the lines with a secret in the files of a store.
+const countSecrets = "cat queues.db* | grep -ac secret || true"
+
 func TestRecipeVacuumErasesDeletedMessages(t *testing.T) {
 	path := newPath(t)
 	s, q := openOrders(t, path, Options{})
@@ -268,12 +271,55 @@ func TestRecipeVacuumErasesDeletedMessages(t *testing.T) {
 		require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
 	}
 	require.NoError(t, s.Close())
-	const count = "cat queues.db* | grep -ac secret || true"
-	require.NotEqual(t, "0\n", shell(t, path, count))
-	require.Contains(t, manual(t), "`sqlite3 queues.db VACUUM`")
-	require.Equal(t, "0\n", shell(t, path, "sqlite3 queues.db VACUUM; "+count))
+	require.NotEqual(t, "0\n", shell(t, path, countSecrets))
+	recipe(t, path, "Sensitive data", 0)
+	require.Equal(t, "0\n", shell(t, path, countSecrets))
 	_, q = openOrders(t, path, Options{})
 	require.Equal(t, []string{"kept"}, bodies(receive(t, q)))
+}
+
+// The program ends before the store has deleted the bodies in the background.
+func TestRecipeVacuumErasesAnUnfinishedPurge(t *testing.T) {
+	for name, purge := range map[string]func(*Store, memsqs.AnyQueue) error{
+		"purge":  func(_ *Store, q memsqs.AnyQueue) error { return q.Purge(context.Background()) },
+		"remove": func(s *Store, _ memsqs.AnyQueue) error { return s.Remove("resets") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				path := newPath(t)
+				s, q := openOrders(t, path, Options{noSync: true, SyncInterval: time.Second})
+				send(t, q, long("kept"))
+				resets := openIn(t, s, memsqs.Config{Name: "resets"})
+				send(t, resets, slices.Repeat([]string{long("top secret")}, 4*stepBodies)...)
+				require.NoError(t, s.flush())
+				require.NoError(t, purge(s, resets))
+				require.NoError(t, s.flush())
+
+				path = crash(t, path)
+				require.NotEqual(t, "0\n", shell(t, crash(t, path), "sqlite3 queues.db VACUUM; "+countSecrets))
+				recipe(t, path, "Sensitive data", 0)
+				require.Equal(t, "0\n", shell(t, path, countSecrets))
+
+				// The store finishes its own work on the purge, and must not take a new body for a purged one.
+				s, q = openOrders(t, path, Options{})
+				send(t, q, long("new"))
+				time.Sleep(time.Minute)
+				require.NoError(t, s.Close())
+				require.Equal(t, "0\n", shell(t, path, "sqlite3 queues.db 'SELECT count(*) FROM purged_bodies'"))
+				_, q = openOrders(t, path, Options{})
+				require.Equal(t, []string{long("kept"), long("new")}, bodies(receive(t, q)))
+			})
+		})
+	}
+}
+
+func TestRecipeVacuumLeavesAFileOfFormat1Whole(t *testing.T) {
+	path := filepath.Join(filepath.Dir(crash(t, "testdata/format1/killed.db")), "queues.db")
+	shell(t, path, "mv killed.db queues.db; mv killed.db-wal queues.db-wal")
+	_, section, _ := strings.Cut(manual(t), "## Sensitive data\n")
+	require.Contains(t, shell(t, path, "("+codeBlocks(section, "sh")[0]+") || true"), "no such table")
+	shell(t, path, "sqlite3 queues.db VACUUM")
+	checkSample(t, "testdata/format1", "killed", path, Options{})
 }
 
 func TestRecipeLookInside(t *testing.T) {
