@@ -44,6 +44,7 @@ func TestGuidesHaveThisCode(t *testing.T) {
 		{"outbox.md", "guideoutbox_test.go", "```go\n((?:func|const|db,|box,|later|inTime,|stats,) .*?)```"},
 		{"recipes.md", "guiderecipes_test.go", "```go\n(.*?)```"},
 		{"queues.md", "guidequeues_test.go", "```go\n(func .*?)```"},
+		{"operations.md", "rename_test.go", "```go\n(func moveMessages.*?)```"},
 	} {
 		blocks := regexp.MustCompile("(?s)"+guide.pattern).FindAllStringSubmatch(read("../../../docs/"+guide.page), -1)
 		require.NotEmpty(t, blocks, guide.page)
