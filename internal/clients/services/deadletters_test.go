@@ -158,3 +158,44 @@ func TestLimitOfOneKindStartsAgainForADeadLetter(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryForFailsAMovedDeadLetterUntried(t *testing.T) {
+	forEachDeadLetter(t, func(t *testing.T, d deadLetter, dead pubsub.Queue) {
+		c := newConsumer(dead)
+		c.Handler = retryFor(time.Minute, c.Handler)
+		c.DeadLetterQueue = pubsub.Discard
+		copied := d.sdk && !d.byQueue
+		assert.Equal(t, !copied, discards(t, c))
+	})
+}
+
+func TestRedriveDoesNotRenewTheDeadlineOfASnooze(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, dead := inMemory(t)
+		require.NoError(t, exportJob.Send(t.Context(), jobs, Export{Customer: "ann", Deadline: time.Now().Add(time.Hour)}))
+		c := newConsumer(jobs)
+		c.Handler = pubsub.ByKind(exportRoute(jobs, func(context.Context, string) error { return errNotReady }))
+		require.NoError(t, c.Drain(t.Context()))
+		before := jobs.Stats().Received
+
+		require.NoError(t, redriveAll(t.Context(), jobs, dead))
+		require.NoError(t, c.Drain(t.Context()))
+		assert.Equal(t, before+1, jobs.Stats().Received)
+		assert.Equal(t, 1, dead.Stats().Messages)
+	})
+}
+
+func TestRedriveIgnoresTheLimit(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, err := newBoundedQueue()
+		require.NoError(t, err)
+		dead := jobs.Config().DeadLetterQueue
+		require.NoError(t, mailJob.Send(t.Context(), dead, Mail{}))
+		for range 10_000 {
+			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{}))
+		}
+		_, err = dead.Redrive(t.Context(), jobs, 0)
+		require.NoError(t, err)
+		assert.Equal(t, 10_001, jobs.Stats().Messages)
+	})
+}

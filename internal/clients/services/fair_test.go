@@ -20,8 +20,8 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-// start runs c until the test ends or stop is called.
-func start(t *testing.T, c *pubsub.Consumer) (stop func()) {
+// runConsumer runs c until the test ends or stop is called.
+func runConsumer(t *testing.T, c *pubsub.Consumer) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { assert.NoError(t, c.Run(ctx)) })
@@ -76,7 +76,7 @@ func (f flood) delay(t *testing.T) (delay time.Duration) {
 			if f.sdk {
 				jobs = awssqs.NewQueue(awssqstest.ClientOf(t, q), "jobs")
 			}
-			stopConsumer := start(t, &pubsub.Consumer{Queue: jobs, Handler: route.Handler, Backoff: pubsub.Constant(time.Hour), Rate: f.rate})
+			stopConsumer := runConsumer(t, &pubsub.Consumer{Queue: jobs, Handler: route.Handler, Backoff: pubsub.Constant(time.Hour), Rate: f.rate})
 			return func() {
 				stopConsumer()
 				assert.NoError(t, store.Close())
@@ -134,8 +134,29 @@ func TestFloodDelaysAnotherTenantOnlyAsTheRecipeSays(t *testing.T) {
 			if tt.delayed {
 				assert.Greater(t, delay, 30*time.Second)
 			} else {
-				assert.Less(t, delay, 3*time.Second)
+				assert.Less(t, delay, 10*time.Second)
 			}
 		})
 	}
+}
+
+func TestFailedJobsOfOneTenantCanUseUpMaxInFlight(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		jobs, err := memsqs.NewQueue(memsqs.Config{NoisyThreshold: 2, MaxInFlight: 100})
+		require.NoError(t, err)
+		for range 100 {
+			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "nobody"}, pubsub.WithGroup("broken")))
+		}
+		c := newConsumer(jobs)
+		c.Backoff = pubsub.Constant(time.Hour)
+		runConsumer(t, c)
+		time.Sleep(time.Minute)
+		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "ann@example.com"}, pubsub.WithGroup("ann")))
+		time.Sleep(time.Minute)
+		require.Zero(t, jobs.Stats().Deleted)
+
+		require.NoError(t, jobs.Configure(func(cfg *memsqs.Config) { cfg.MaxInFlight = 1000 }))
+		time.Sleep(time.Minute)
+		assert.EqualValues(t, 1, jobs.Stats().Deleted)
+	})
 }

@@ -216,3 +216,37 @@ func TestLambdaTakesEffectOnceInEachQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestLambdaOfADeadLetterQueueNeedsTheNameOfTheSource(t *testing.T) {
+	for name, want := range map[string]int32{"jobs": 1, "jobs-dead": 2} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "app.db")
+			memsqstest.Test(t, func(t *testing.T) {
+				db := openDatabase(t, path)
+				dead := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs-dead", Retention: memsqs.Forever})
+				jobs := memsqstest.NewQueue(t, memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 1})
+				box, _ := runBox(t, db, jobs)
+				require.NoError(t, stepJob.Send(t.Context(), box.Sender(db, "jobs"), "bonus"))
+				time.Sleep(time.Minute)
+
+				var effects atomic.Int32
+				count := func(context.Context, *sql.Tx, memsqs.Message, string) error {
+					effects.Add(1)
+					return nil
+				}
+				once := routeOnceIn(box, "jobs", stepJob, count)
+				failsAfterwards := lambdaHandler(func(ctx context.Context, m memsqs.Message) error {
+					assert.NoError(t, once.Handler(ctx, m))
+					return errDown
+				})
+				options := memsqstest.LambdaOptions{ReportBatchItemFailures: true}
+				go jobs.RunLambda(t.Context(), failsAfterwards, options)
+				jobs.WaitEmpty(time.Hour)
+				go dead.RunLambda(t.Context(), newLambda(routeOnceIn(box, name, stepJob, count)), options)
+				dead.WaitEmpty(time.Hour)
+				assert.EqualValues(t, 1, dead.Stats().Deleted)
+				assert.Equal(t, want, effects.Load())
+			})
+		})
+	}
+}

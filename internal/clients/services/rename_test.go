@@ -134,7 +134,7 @@ func TestOnceRepeatsAJobThatMovesToARenamedQueue(t *testing.T) {
 					effects++
 					return nil
 				})
-				stop = start(t, &pubsub.Consumer{Queue: old, Backoff: pubsub.Constant(time.Hour), Handler: func(ctx context.Context, m memsqs.Message) error {
+				stop = runConsumer(t, &pubsub.Consumer{Queue: old, Backoff: pubsub.Constant(time.Hour), Handler: func(ctx context.Context, m memsqs.Message) error {
 					assert.NoError(t, once.Handler(ctx, m))
 					return errDown
 				}})
