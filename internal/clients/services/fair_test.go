@@ -101,7 +101,7 @@ func (f flood) delay(t *testing.T) (delay time.Duration) {
 		for range 1000 {
 			require.NoError(t, send("work", "flood"))
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(5250 * time.Millisecond) // All handlers are busy now, so no receive comes between the sends.
 		require.NoError(t, send("work", "ann"))
 		require.NoError(t, send("measure", "ann"))
 		delay = <-delays
