@@ -136,19 +136,27 @@ func TestWaitEmptyGivesUpOnAnIgnoredCopy(t *testing.T) {
 }
 
 func TestWaitEmptyFollowsHeartbeatsOfTheCopy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := memsqstest.NewQueue(t, memsqs.Config{})
-		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
-		q.Put("a")
-		poll(t, q, func(ctx context.Context, m memsqs.Message) {
-			for i := 0; i < 6 && m.ReceiveCount == 2; i++ {
-				time.Sleep(15 * time.Second)
-				q.ChangeVisibility(ctx, m.ReceiptHandle, 30*time.Second)
-			}
-			q.Delete(ctx, m.ReceiptHandle)
-		})
-		require.Equal(t, 90*time.Second, timeOfWaitEmpty(q, time.Hour))
-	})
+	for name, extend := range map[string]func(context.Context, *memsqstest.Queue, string){
+		"single": func(ctx context.Context, q *memsqstest.Queue, h string) { q.ChangeVisibility(ctx, h, 30*time.Second) },
+		"batch": func(ctx context.Context, q *memsqstest.Queue, h string) {
+			q.ChangeVisibilityBatch(ctx, []memsqs.VisibilityChange{{ReceiptHandle: h, Timeout: 30 * time.Second}})
+		},
+	} {
+		t.Run(name, inBubble(func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("a")
+			poll(t, q, func(ctx context.Context, m memsqs.Message) {
+				for i := 0; i < 6 && m.ReceiveCount == 2; i++ {
+					time.Sleep(15 * time.Second)
+					extend(ctx, q, m.ReceiptHandle)
+				}
+				q.Delete(ctx, m.ReceiptHandle)
+			})
+			require.Equal(t, 90*time.Second, timeOfWaitEmpty(q, time.Hour))
+			q.CheckWarnings()
+		}))
+	}
 }
 
 func TestWaitEmptyWaitsForTheMessagesThatACopyCauses(t *testing.T) {

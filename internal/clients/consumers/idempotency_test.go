@@ -189,3 +189,30 @@ func TestIdempotencyGetsTheRightVerdict(t *testing.T) {
 		}
 	}
 }
+
+// The guide states this limit, and its cure.
+func TestConsumerCancelsACopyAtItsHeartbeat(t *testing.T) {
+	for timeout, want := range map[time.Duration]int64{30 * time.Second: 1, time.Hour: 2} {
+		t.Run(timeout.String(), func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				q := memsqstest.NewQueue(t, memsqs.Config{})
+				q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+				var charges atomic.Int64
+				charge := func(ctx context.Context, _ memsqs.Message) error {
+					select {
+					case <-ctx.Done():
+						return ctx.Err()
+					case <-time.After(12 * time.Second):
+					}
+					charges.Add(1)
+					return nil
+				}
+				c := pubsub.Consumer{Queue: q, Handler: charge, VisibilityTimeout: timeout, Logger: slog.New(slog.DiscardHandler)}
+				go c.Run(t.Context())
+				q.Put("order 1")
+				q.WaitEmpty(time.Hour)
+				require.Equal(t, want, charges.Load())
+			})
+		})
+	}
+}
