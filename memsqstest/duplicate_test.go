@@ -3,6 +3,7 @@ package memsqstest_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -283,5 +284,43 @@ func TestDuplicateReachesAWaitingRequest(t *testing.T) {
 			require.NotContains(t, poll("0"), "twice")
 			s.q.CheckWarnings()
 		})
+	}
+}
+
+func TestFIFOQueueSaysThatItIgnoresAFailure(t *testing.T) {
+	for _, failure := range []error{memsqstest.Duplicate, memsqstest.Reorder} {
+		for name, tt := range map[string]struct {
+			newQueue func(testing.TB, memsqs.Config) *memsqstest.Queue
+			isRandom bool
+			warns    bool
+		}{
+			"FIFO":     {memsqstest.NewFIFOQueue, false, true},
+			"random":   {memsqstest.NewFIFOQueue, true, false},
+			"standard": {memsqstest.NewQueue, false, false},
+		} {
+			t.Run(fmt.Sprint(failure, ", ", name), func(t *testing.T) {
+				r := &recorder{TB: t}
+				q := tt.newQueue(r, memsqs.Config{})
+				var serverLog strings.Builder
+				server := sqshttp.NewServer(sqshttp.Options{Logger: slog.New(slog.NewTextHandler(&serverLog, nil))})
+				require.NoError(t, server.Add(q))
+				if tt.isRandom {
+					q.FailRandomly(1, 0.5, "", failure)
+					server.FailRandomly(1, 0.5, "", failure)
+				} else {
+					q.Fail(1, "", failure)
+					server.Fail(1, "", failure)
+				}
+				q.Put("a", "b")
+				receive(t, q)
+				q.CheckWarnings()
+				r.cleanUp()
+
+				require.False(t, r.failed, r.output.String())
+				warning := fmt.Sprint("a FIFO queue ignores the failure ", failure)
+				require.Equal(t, tt.warns, strings.Contains(r.output.String(), warning))
+				require.Equal(t, tt.warns, strings.Contains(serverLog.String(), warning))
+			})
+		}
 	}
 }

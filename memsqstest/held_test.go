@@ -3,6 +3,8 @@ package memsqstest_test
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -135,6 +137,106 @@ func TestWaitEmptyGivesUpOnAnIgnoredCopy(t *testing.T) {
 	}
 }
 
+// ignoreCopy lets a message be duplicated. It deletes the first delivery after the given time, and
+// then receives the copy.
+func ignoreCopy(t *testing.T, q *memsqstest.Queue, call request, takes time.Duration) {
+	q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+	q.Put("a")
+	handle := handleIn(call("ReceiveMessage&VisibilityTimeout=3600"))
+	time.Sleep(takes)
+	call("DeleteMessage&ReceiptHandle=" + handle)
+	require.Contains(t, call("ReceiveMessage"), "<Body>a")
+}
+
+// handleBoth lets a message be duplicated, and deletes both deliveries at once.
+func handleBoth(q *memsqstest.Queue, call request) {
+	q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+	q.Put("b")
+	for range 2 {
+		call("DeleteMessage&ReceiptHandle=" + handleIn(call("ReceiveMessage")))
+	}
+}
+
+func TestWaitEmptyHasTwoSecondsOfPatienceInRealTime(t *testing.T) {
+	t.Parallel()
+	shared, _, call := sharedQueue(t)
+	q := memsqstest.Watch(t, shared)
+	start := time.Now()
+	ignoreCopy(t, q, call, 0)
+	q.WaitEmpty(time.Hour)
+	require.GreaterOrEqual(t, time.Since(start), 2*time.Second)
+}
+
+func TestIgnoredCopyDoesNotProlongTheNextWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shared, _, call := sharedQueue(t)
+		q := memsqstest.Watch(t, shared)
+		ignoreCopy(t, q, call, 0)
+		require.Equal(t, 21*time.Second, timeOfWaitEmpty(q, time.Hour))
+		handleBoth(q, call)
+		require.Zero(t, timeOfWaitEmpty(q, time.Hour))
+	})
+}
+
+func TestEarlierTestDoesNotProlongTheWait(t *testing.T) {
+	for name, tt := range map[string]struct {
+		next func(*testing.T, *memsqstest.Queue, request)
+		want time.Duration
+	}{
+		"with its ignored copy": {func(_ *testing.T, q *memsqstest.Queue, call request) { handleBoth(q, call) }, 0},
+		"with its slow handler": {func(t *testing.T, q *memsqstest.Queue, call request) { ignoreCopy(t, q, call, 0) }, 21 * time.Second},
+	} {
+		t.Run(name, inBubble(func(t *testing.T) {
+			shared, _, call := sharedQueue(t)
+			earlier := &recorder{TB: t}
+			ignoreCopy(t, memsqstest.Watch(earlier, shared), call, 10*time.Minute)
+			earlier.cleanUp()
+
+			q := memsqstest.Watch(t, shared)
+			tt.next(t, q, call)
+			require.Equal(t, tt.want, timeOfWaitEmpty(q, time.Hour))
+		}))
+	}
+}
+
+func TestPurgeEndsTheWaitForACopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+		q.Put("a")
+		require.NoError(t, q.Delete(t.Context(), receiveOne(t, q).ReceiptHandle))
+		time.AfterFunc(time.Second, func() { q.Purge(t.Context()) })
+		require.Equal(t, time.Second, timeOfWaitEmpty(q, time.Hour))
+	})
+}
+
+func TestWaitEmptyEndsWhenLambdaHasRefusedTheCopy(t *testing.T) {
+	type event struct{ Records []struct{ MessageID string } }
+	for name, refuse := range map[string]func(id string) (json.RawMessage, error){
+		"error": func(string) (json.RawMessage, error) { return nil, errors.New("already in progress") },
+		"panic": func(string) (json.RawMessage, error) { panic("already in progress") },
+		"partial response": func(id string) (json.RawMessage, error) {
+			return fmt.Appendf(nil, `{"batchItemFailures": [{"itemIdentifier": %q}]}`, id), nil
+		},
+	} {
+		t.Run(name, inBubble(func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("a")
+			var invocations atomic.Int64
+			go q.RunLambda(t.Context(), func(e event) (json.RawMessage, error) {
+				if invocations.Add(1) > 1 {
+					return refuse(e.Records[0].MessageID)
+				}
+				time.Sleep(time.Second)
+				return nil, nil
+			}, memsqstest.LambdaOptions{ReportBatchItemFailures: true})
+			require.Equal(t, time.Second, timeOfWaitEmpty(q, time.Hour))
+			require.EqualValues(t, 2, invocations.Load())
+		}))
+	}
+}
+
 func TestWaitEmptyFollowsHeartbeatsOfTheCopy(t *testing.T) {
 	for name, extend := range map[string]func(context.Context, *memsqstest.Queue, string){
 		"single": func(ctx context.Context, q *memsqstest.Queue, h string) { q.ChangeVisibility(ctx, h, 30*time.Second) },
@@ -231,6 +333,113 @@ func TestCopyHasItsOwnHandle(t *testing.T) {
 				q.CheckWarnings()
 			})
 		}
+	}
+}
+
+func TestHeartbeatOfADuplicateSurvivesTheOtherDelete(t *testing.T) {
+	const refused = "not available for visibility timeout change" // rule 7.11
+	heartbeats := map[string]string{
+		"single": "ChangeMessageVisibility&VisibilityTimeout=30&ReceiptHandle=",
+		"batch": "ChangeMessageVisibilityBatch&ChangeMessageVisibilityBatchRequestEntry.1.Id=a" +
+			"&ChangeMessageVisibilityBatchRequestEntry.1.VisibilityTimeout=30&ChangeMessageVisibilityBatchRequestEntry.1.ReceiptHandle=",
+	}
+	for _, by := range []string{"queue", "server", "Watch", "server without a test"} {
+		for name, heartbeat := range heartbeats {
+			for deleted, which := range []string{"first", "second"} {
+				t.Run(fmt.Sprint(by, ", ", name, ", ", which, " is deleted"), inBubble(func(t *testing.T) {
+					q, server, call := sharedQueue(t)
+					var tested *memsqstest.Queue
+					switch by {
+					case "queue", "server":
+						tested = memsqstest.Watch(t, q)
+						server, call = serverWith(t, tested)
+					case "Watch":
+						tested = memsqstest.Watch(t, q)
+					}
+					if strings.HasPrefix(by, "server") {
+						server.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+					} else {
+						tested.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+					}
+					call("SendMessage&MessageBody=a")
+					handles := []string{handleIn(call("ReceiveMessage")), handleIn(call("ReceiveMessage"))}
+					slow := handles[1-deleted]
+					call("DeleteMessage&ReceiptHandle=" + handles[deleted])
+					require.Contains(t, call(heartbeat+handles[deleted]), refused)
+					if tested != nil {
+						tested.WaitEmpty(time.Hour) // gives up on the slow delivery
+					}
+					for range 10 {
+						require.NotContains(t, call(heartbeat+slow), "<Code>")
+						time.Sleep(20 * time.Second)
+					}
+					call("DeleteMessage&ReceiptHandle=" + slow)
+					require.Contains(t, call(heartbeat+slow), refused)
+					if tested != nil {
+						tested.CheckWarnings()
+					}
+				}))
+			}
+		}
+	}
+}
+
+func TestOnlyTheDuplicateOfABatchSurvivesADelete(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+	q.Put("a", "b")
+	first, second, other := receiveOne(t, q), receiveOne(t, q), receiveOne(t, q)
+	require.NoError(t, q.DeleteBatch(t.Context(), []string{first.ReceiptHandle, other.ReceiptHandle}))
+	err := q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{
+		{ReceiptHandle: second.ReceiptHandle, Timeout: time.Minute}, {ReceiptHandle: other.ReceiptHandle, Timeout: time.Minute},
+	})
+	var batch *memsqs.BatchError
+	require.ErrorAs(t, err, &batch)
+	require.Len(t, batch.Failed, 1)
+	require.ErrorIs(t, batch.Failed[1], memsqs.ErrMessageGone)
+	require.ErrorIs(t, q.ChangeVisibility(t.Context(), second.ReceiptHandle, -1), memsqs.ErrInvalidParameterValue)
+}
+
+func TestPurgeEndsTheHeartbeatsOfADuplicate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+		q.Put("a")
+		m := receiveOne(t, q)
+		require.NoError(t, q.Purge(t.Context()))
+		for range 5 {
+			time.Sleep(20 * time.Second)
+			require.ErrorIs(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, 30*time.Second), memsqs.ErrMessageGone)
+		}
+		q.CheckWarnings()
+	})
+}
+
+func TestBackoffShortensOnlyItsOwnLease(t *testing.T) {
+	for name, tt := range map[string]struct {
+		backsOff, deletes int
+		takes             time.Duration
+		isLate            bool
+	}{
+		"the copy is on time":      {0, 1, 29 * time.Second, false},
+		"the first is on time":     {1, 0, 29 * time.Second, false},
+		"the copy is late":         {0, 1, 31 * time.Second, true},
+		"the first is late":        {1, 0, 31 * time.Second, true},
+		"late for its own timeout": {1, 1, 2 * time.Second, true},
+	} {
+		t.Run(name, inBubble(func(t *testing.T) {
+			r := &recorder{TB: t}
+			defer r.cleanUp()
+			q := memsqstest.NewQueue(r, memsqs.Config{})
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("a")
+			handles := []string{receiveOne(t, q).ReceiptHandle, receiveOne(t, q).ReceiptHandle}
+			require.NoError(t, q.ChangeVisibility(t.Context(), handles[tt.backsOff], time.Second))
+			time.Sleep(tt.takes)
+			require.NoError(t, q.Delete(t.Context(), handles[tt.deletes]))
+			q.CheckWarnings()
+			require.Equal(t, tt.isLate, r.failed, r.output.String())
+		}))
 	}
 }
 

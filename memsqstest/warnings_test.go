@@ -83,6 +83,13 @@ func TestCheckWarnings(t *testing.T) {
 			q.Fail(1, "SendMessageBatch", memsqstest.LostAnswer)
 			return q
 		},
+		"A long poll that was already waiting does not count": func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			go q.Receive(t.Context(), longPoll)
+			synctest.Wait()
+			q.Fail(1, "ReceiveMessage", memsqstest.LostAnswer)
+			return q
+		},
 		"the dead-letter queue keeps messages for 1h, and queue queue for 96h": func(t testing.TB) *memsqstest.Queue {
 			dead := memsqstest.NewQueue(t, hour)
 			return memsqstest.NewQueue(t, memsqs.Config{DeadLetterQueue: dead, MaxReceiveCount: 1})
@@ -92,6 +99,17 @@ func TestCheckWarnings(t *testing.T) {
 			require.Contains(t, failure(t, func(t testing.TB) { test(t).CheckWarnings() }), want)
 		})
 	}
+}
+
+func TestProgramNeedNotAbandonAPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.AbandonedPoll)
+		deliveries := startWorkers(t, q, 1)
+		q.Put("a")
+		require.Equal(t, []string{"a"}, deliveries())
+		q.CheckWarnings()
+	})
 }
 
 // Careful programs get no warnings.

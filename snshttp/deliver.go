@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/internal/fault"
 	"github.com/memsqs/memsqs/internal/snsenvelope"
 	"github.com/memsqs/memsqs/internal/snsfilter"
 	"github.com/memsqs/memsqs/pubsub"
@@ -186,7 +187,7 @@ func isFinal(err error) bool {
 	if v := (pubsub.Description{}).Judge(err); v == pubsub.BadMessage || v == pubsub.QueueGone {
 		return true
 	}
-	code := codeOnDemand(err)
+	code, _, _ := fault.Describe(err)
 	return strings.Contains(code, "AccessDenied") || code == "QueueDoesNotExist"
 }
 

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
 )
 
@@ -21,16 +23,28 @@ import (
 //
 // The failure can be any error:
 //
-//   - An error type of the AWS SDK, or a failure of package memsqstest, reaches the client as if it
-//     came from SQS. With memsqstest.NoAnswer, the call waits until its client disconnects, or
-//     until [Server.Reset].
+//   - An error of either AWS SDK, or a failure of package memsqstest, reaches the client as if it
+//     came from SQS, with its code and its message. With memsqstest.NoAnswer, the call waits until
+//     its client disconnects, or until [Server.Reset]. FIFO queues ignore Duplicate and Reorder.
 //   - [Server.Do] returns any other error unchanged. A client on the network gets status 503.
 //   - A nil failure lets n calls, or n batch entries, succeed before the failures that you add
 //     afterwards apply. Use it to fail only the second call, for example.
 //
 // Fail panics if the operation is unknown.
 func (s *Server) Fail(n int, operation string, failure error) (stop func()) {
-	return mustPlan(s.plan.Add(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1}))
+	return mustPlan(s.addRule(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1}))
+}
+
+// addRule adds a rule to the server's plan, and logs a warning if one of the queues will ignore it.
+func (s *Server) addRule(r fault.Rule) (stop func(), err error) {
+	stop, err = s.plan.Add(r)
+	if err != nil {
+		return nil, err
+	}
+	if warning := r.FIFOWarning(); warning != "" && slices.ContainsFunc(s.Queues(), memsqs.AnyQueue.FIFO) {
+		s.opts.Logger.Warn(warning)
+	}
+	return stop, nil
 }
 
 // FailRandomly makes a random share of the calls of an operation fail, until you call stop. An
@@ -99,36 +113,42 @@ func (s *Server) failFor(query url.Values) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.plan.Add(r); err != nil {
+	if _, err := s.addRule(r); err != nil {
 		stop()
 		return err
 	}
 	return nil
 }
 
-// injectedError converts a failure that a test has injected into the SQS error with the same code.
-// If err has no ErrorCode method, injectedError returns it unchanged.
-func injectedError(err error) error {
-	requested, ok := errors.AsType[interface {
-		error
-		ErrorCode() string
-	}](err)
+// injectedError converts a failure that a test has injected into the error response with the same
+// code and message. If err has no AWS error code, injectedError returns it unchanged.
+func (c *call) injectedError(err error) error {
+	code, message, ok := fault.Describe(err)
 	if !ok {
 		return err
 	}
-	code := requested.ErrorCode()
+	kind := errorCodeOf(code)
+	if c.service == "sns" { // SNS does not have the older names of SQS
+		kind = &errorCode{code: code, status: kind.status}
+	}
+	return &apiError{errorCode: kind, message: message, cause: err}
+}
+
+// errorCodeOf returns the SQS error that has the given name in either protocol. It makes one up for
+// an unknown name.
+func errorCodeOf(code string) *errorCode {
 	for _, known := range []*errorCode{
 		batchEntryIDsNotDistinct, batchRequestTooLong, emptyBatchRequest, invalidAttributeName, invalidAttributeValue, invalidBatchEntryID,
 		invalidMessageContents, overLimit, purgeQueueInProgress, queueDeletedRecently, queueDoesNotExist, queueNameExists, receiptHandleIsInvalid,
 		requestThrottled, resourceNotFound, tooManyEntries, unsupportedOperation, accessDenied, invalidParameterValue, missingParameter, unavailable,
 	} {
 		if strings.HasSuffix(known.name, "#"+code) || known.code == code {
-			return known.errorf(fault.OnDemandMessage)
+			return known
 		}
 	}
 	status := http.StatusBadRequest
 	if strings.HasPrefix(code, "Internal") {
 		status = http.StatusInternalServerError
 	}
-	return (&errorCode{sqs + code, code, status}).errorf(fault.OnDemandMessage)
+	return &errorCode{sqs + code, code, status}
 }

@@ -100,7 +100,7 @@ func lockedOperation[In any](do func(*call, *In) (any, error)) func(*call, func(
 			out, err = do(c, in)
 			return err
 		})
-		return out, injectedError(err)
+		return out, c.injectedError(err)
 	})
 }
 

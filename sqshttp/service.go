@@ -112,9 +112,9 @@ func (c *call) doSNS(form *query.Form) (any, error) {
 		TraceHeader: c.traceHeader(),
 		Reserve:     reserve,
 		Decode:      func(in any) error { return query.SNS.Decode(form, in) },
-		EntryFailed: func(err error) { c.noteRefusal("an entry of "+c.operation, injectedError(err)) },
+		EntryFailed: func(err error) { c.noteRefusal("an entry of "+c.operation, c.injectedError(err)) },
 	})
-	return out, injectedError(err)
+	return out, c.injectedError(err)
 }
 
 // otherService returns the AWS service that the request's signature names, if the server does not

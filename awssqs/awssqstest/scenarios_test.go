@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
@@ -146,6 +147,50 @@ func TestDuplicateDelivery(t *testing.T) {
 		time.Sleep(time.Minute)
 		if n := len(handled); n != 1 {
 			t.Errorf("the message was handled %d times: the worker must remember the ids of the messages that it has handled", n)
+		}
+	})
+}
+
+// Two workers can have the same message at the same time. That exposes a handler that checks whether
+// it has seen a message, does the work, and only then marks the message as seen.
+//
+// The deliveries overlap only if the second worker receives while the first is busy. So put the
+// message first, give each worker a single handler, and start the workers one after the other.
+func TestOverlappingDeliveries(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+		q.Put("order 1")
+		charges := make(chan string, 10)
+		handler := newIdempotentHandler(func(body string) { // your handler, with one database for both workers
+			time.Sleep(time.Second)
+			charges <- body
+		})
+		for range 2 {
+			c := &pubsub.Consumer{Queue: q, Handler: handler, Concurrency: 1}
+			go c.Run(t.Context())
+			synctest.Wait()
+		}
+		q.WaitEmpty(time.Hour)
+		if n := len(charges); n != 1 {
+			t.Errorf("the customer was charged %d times: the handler must claim a message before it starts the work", n)
+		}
+	})
+}
+
+// A standard queue can deliver a later message first. Give the worker a single handler, or chance
+// decides which message it handles first.
+func TestReorderedDelivery(t *testing.T) {
+	memsqstest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.Reorder)
+		q.Put("version 1", "version 2")
+		var record record // your code
+		c := &pubsub.Consumer{Queue: q, Handler: record.update, Concurrency: 1}
+		go c.Run(t.Context())
+		q.WaitEmpty(time.Hour)
+		if record.version != "version 2" {
+			t.Errorf("the record has %s: the handler must ignore an update that is older than the record", record.version)
 		}
 	})
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
 	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
 )
 
 // bug makes the worker wrong, so that a test of scenarios_test.go must fail. TestScenariosFindBugs sets it.
@@ -37,6 +39,8 @@ func TestScenariosFindBugs(t *testing.T) {
 		{"uses package pubsub", "", ""}, // which is no bug
 		{"deletes before handling", "TestPoisonMessage", "the worker has deleted it although its handler has failed"},
 		{"handles duplicates twice", "TestDuplicateDelivery", "the worker must remember the ids of the messages that it has handled"},
+		{"marks a message after the work", "TestOverlappingDeliveries", "the handler must claim a message before it starts the work"},
+		{"trusts the order", "TestReorderedDelivery", "the handler must ignore an update that is older than the record"},
 		{"ignores failed batch entries", "TestThrottledCall", "the worker must try again when a delete fails"},
 		{"never extends the timeout", "TestSlowHandler", "the worker must extend its visibility timeout"},
 		{"blocks all groups", "TestSlowGroup", "a slow message holds back other groups"},
@@ -182,6 +186,35 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// newIdempotentHandler returns a handler that does the work of each message once.
+func newIdempotentHandler(work func(body string)) func(context.Context, memsqs.Message) error {
+	var once once
+	var seen sync.Map
+	return func(_ context.Context, m memsqs.Message) error {
+		if bug == "marks a message after the work" {
+			if _, ok := seen.Load(m.ID); !ok {
+				work(m.Body)
+				seen.Store(m.ID, true)
+			}
+			return nil
+		}
+		return once.do(m.ID, func() error {
+			work(m.Body)
+			return nil
+		})
+	}
+}
+
+// A record keeps the latest version that it has got.
+type record struct{ version string }
+
+func (r *record) update(_ context.Context, m memsqs.Message) error {
+	if m.Body > r.version || bug == "trusts the order" {
+		r.version = m.Body
+	}
+	return nil
 }
 
 // once remembers which messages have been handled. In a real program, it would be a table in the database.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -27,6 +28,15 @@ const postponed Kind = "postponed"
 func (r *Rule) waitsForMessages() bool {
 	isRandom := r.Count < 0 && r.Share < 1
 	return (r.Failure == Duplicate || r.Failure == Reorder) && !isRandom
+}
+
+// FIFOWarning returns a warning if r has no effect on a FIFO queue, and "" otherwise. A random rule
+// gets none, because a test usually applies the same one to all its queues.
+func (r Rule) FIFOWarning() string {
+	if !r.waitsForMessages() {
+		return ""
+	}
+	return fmt.Sprintf("a FIFO queue ignores the failure %v, because it delivers each message once and in order", r.Failure)
 }
 
 // holdsBack reports whether r is sure to take the next receive, so that later rules must wait.
@@ -85,7 +95,7 @@ func (q *Queue) applyWaitingRule(ctx context.Context, deciders []decider, in mem
 		for _, r := range d.waitingRules() {
 			isAlone := r.Failure == Reorder && len(msgs) == 1 && !q.hasLaterMessage(ctx)
 			if !isAlone && d.plan.claim(r) {
-				d.picked = r.Failure.(Kind)
+				d.deliveryFailure = r.Failure.(Kind)
 				return q.change(ctx, deciders, in, msgs)
 			}
 		}
@@ -96,18 +106,18 @@ func (q *Queue) applyWaitingRule(ctx context.Context, deciders []decider, in mem
 // change applies the [Duplicate] or [Reorder] that one of the deciders has picked, and returns the
 // result of the receive. It logs the failure only if it has an effect.
 func (q *Queue) change(ctx context.Context, deciders []decider, in memsqs.ReceiveInput, msgs []memsqs.Message) []memsqs.Message {
-	d := deciders[slices.IndexFunc(deciders, func(d decider) bool { return d.picked != "" })]
+	d := deciders[slices.IndexFunc(deciders, decider.changesDelivery)]
 	if d.plan.ended.Load() { // the receive has outlived the rule's test
 		return msgs
 	}
 	owner := d.plan
-	if d.note == nil { // the rule is the server's, so its effect ends with the newest test, if any
+	if d.belongsToServer() { // the effect of its rule ends with the newest test, if any
 		owner = deciders[len(deciders)-1].plan
 	}
 	for _, plan := range plans(q) {
 		plan.follow(&q.held)
 	}
-	if d.picked == Duplicate {
+	if d.deliveryFailure == Duplicate {
 		d.tell("ReceiveMessage", Duplicate)
 		q.duplicate(deciders, owner, msgs)
 		return msgs
@@ -138,6 +148,18 @@ func (q *Queue) duplicate(deciders []decider, owner *Plan, msgs []memsqs.Message
 		d.plan.duplicated = true
 		d.plan.mu.Unlock()
 	}
+}
+
+// survivesDelete reports whether err, the result of a visibility change, only says that the other
+// delivery of a duplicated message has been deleted. The change must succeed then, because on SQS a
+// duplicate comes from a server that has missed the delete. So rule 7.11 does not apply.
+func (q *Queue) survivesDelete(receiptHandle string, err error) bool {
+	if !errors.Is(err, memsqs.ErrMessageGone) || OnDemand(err) {
+		return false
+	}
+	// A test's Queue must also know the duplicates of its server, or it would see a failed heartbeat.
+	holders := append(q.plan.followed(), &q.held)
+	return slices.ContainsFunc(holders, func(h *holder) bool { return h.isLive(receiptHandle) })
 }
 
 // receiveHeld returns the held messages that a receive gets, if any. Their visibility timeout

@@ -14,15 +14,18 @@ import (
 //
 //   - A held message is dropped when its test ends, or when the queue is purged.
 //   - Both deliveries of a duplicated message are in use until the program deletes or releases
-//     them, and a test can wait for that.
+//     them. Until then they accept heartbeats, and a test can wait for them.
 //
 // The zero value is ready to use. A holder never calls a queue, so a journal can call the holder.
 type holder struct {
 	mu   sync.Mutex // guards the fields below
 	held []delivery // oldest first
 
-	// The other fields serve await. The map inUse is nil until a test follows the holder, because a
-	// server without tests would otherwise keep each undeleted duplicate forever.
+	// live has the receipt handles of the deliveries in use. Unlike inUse, it works without a test,
+	// and keeps a slow delivery after await has given up on it.
+	live map[string]bool
+
+	// The other fields serve await. The map inUse is nil until a test follows the holder.
 	inUse    map[string]delivery    // by receipt handle
 	seenAt   time.Time              // when the program last got such a message, or made a call for one
 	longest  time.Duration          // the longest time for which the program has had one
@@ -76,22 +79,38 @@ func (h *holder) take(n int) []delivery {
 	return taken
 }
 
-// purge drops the held messages.
+// purge drops the held messages. The deliveries in use lose their message too.
 func (h *holder) purge() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.held = nil
+	h.live = nil
 	h.wake()
 }
 
+// maxLive limits holder.live, because a server may run for weeks with a program that never deletes
+// its duplicates.
+const maxLive = 100_000
+
 // use records that the program gets d. h.mu must be held.
 func (h *holder) use(d delivery) {
+	if h.live == nil || len(h.live) == maxLive {
+		h.live = make(map[string]bool)
+	}
+	h.live[d.ReceiptHandle] = true
 	if h.inUse != nil {
 		d.since = time.Now()
 		h.inUse[d.ReceiptHandle] = d
 		h.seenAt = d.since
 		h.hasNews = true
 	}
+}
+
+// isLive reports whether a receipt handle belongs to a delivery in use.
+func (h *holder) isLive(receiptHandle string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.live[receiptHandle]
 }
 
 // calling records that the program starts a call with a receipt handle. It must run before that
@@ -110,6 +129,7 @@ func (h *holder) calling(receiptHandle string) {
 func (h *holder) finish(receiptHandle string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	delete(h.live, receiptHandle)
 	delete(h.inUse, receiptHandle)
 	h.wake()
 }
@@ -233,6 +253,13 @@ func (p *Plan) AwaitDuplicates(deadline time.Time) (hasNews bool) {
 		hasNews = h.await(deadline) || hasNews
 	}
 	return hasNews
+}
+
+// Finished tells p that the program has finished with a message, even if it has made no call.
+func (p *Plan) Finished(receiptHandle string) {
+	for _, h := range p.followed() {
+		h.finish(receiptHandle)
+	}
 }
 
 // Purged tells p that the test's queue has been purged, which drops the held messages too.

@@ -21,8 +21,14 @@ type decider struct {
 	// its long poll.
 	pass *Rule
 
-	picked Kind // the Duplicate or Reorder that the plan has picked for the call, if any
+	deliveryFailure Kind // the Duplicate or Reorder that the plan has picked for the call, if any
 }
+
+// changesDelivery reports whether the plan has picked a Duplicate or a Reorder for the call.
+func (d decider) changesDelivery() bool { return d.deliveryFailure != "" }
+
+// belongsToServer reports whether the plan is a server's. Only a test has a log to write notes to.
+func (d decider) belongsToServer() bool { return d.note == nil }
 
 // rules returns the rules that can apply to the call. d.plan.mu must be held.
 func (d *decider) rules() []*Rule {

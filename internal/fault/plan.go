@@ -177,13 +177,14 @@ func (p *Plan) Clear() {
 	p.brake.release()
 }
 
-// Unused returns the operations of the rules that still have calls to fail.
+// Unused returns the operations of the rules that still have calls to fail. It leaves out
+// [AbandonedPoll], because a correct program need not abandon a poll.
 func (p *Plan) Unused() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var all []string
 	for _, r := range p.rules {
-		if r.Count > 0 && r.Failure != nil {
+		if r.Count > 0 && r.Failure != nil && r.Failure != AbandonedPoll {
 			all = append(all, r.Operation)
 		}
 	}

@@ -4,9 +4,11 @@ package consumers_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -41,6 +43,13 @@ func (s site) clientV2(t *testing.T) *sqs.Client {
 	return sqs.NewFromConfig(awssqstest.Config(t), func(o *sqs.Options) {
 		o.HTTPClient = s.client
 		o.BaseEndpoint = &s.url
+	})
+}
+
+func (s site) sessionV1() *session.Session {
+	return session.Must(session.NewSession()).Copy(&aws.Config{
+		HTTPClient: s.client, Endpoint: &s.url, Region: aws.String("us-east-1"), Credentials: credentials.NewStaticCredentials("key", "secret", ""),
+		MaxRetries: aws.Int(0),
 	})
 }
 
@@ -80,9 +89,7 @@ func threePollers(ctx context.Context, t *testing.T, s site, handle handler) {
 }
 
 func batchesV1(ctx context.Context, _ *testing.T, s site, handle handler) {
-	client := sqsv1.New(session.Must(session.NewSession()), &aws.Config{
-		HTTPClient: s.client, Endpoint: &s.url, Region: aws.String("us-east-1"), Credentials: credentials.NewStaticCredentials("key", "secret", ""),
-	})
+	client := sqsv1.New(s.sessionV1())
 	for {
 		out, err := client.ReceiveMessageWithContext(ctx, &sqsv1.ReceiveMessageInput{
 			QueueUrl: new("orders"), MaxNumberOfMessages: aws.Int64(10), WaitTimeSeconds: aws.Int64(20),
@@ -190,29 +197,90 @@ func TestIdempotencyGetsTheRightVerdict(t *testing.T) {
 	}
 }
 
-// The guide states this limit, and its cure.
-func TestConsumerCancelsACopyAtItsHeartbeat(t *testing.T) {
-	for timeout, want := range map[time.Duration]int64{30 * time.Second: 1, time.Hour: 2} {
-		t.Run(timeout.String(), func(t *testing.T) {
-			memsqstest.Test(t, func(t *testing.T) {
-				q := memsqstest.NewQueue(t, memsqs.Config{})
-				q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
-				var charges atomic.Int64
-				charge := func(ctx context.Context, _ memsqs.Message) error {
-					select {
-					case <-ctx.Done():
-						return ctx.Err()
-					case <-time.After(12 * time.Second):
-					}
-					charges.Add(1)
-					return nil
+// call stands for a call to another service, which obeys its context.
+func call(ctx context.Context, takes time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(takes):
+		return nil
+	}
+}
+
+// consumerQueues are the ways from a Consumer to a queue.
+var consumerQueues = map[string]func(*testing.T) (site, pubsub.Receiver){
+	"methods": func(t *testing.T) (site, pubsub.Receiver) {
+		s := inProcess(t, nil)
+		return s, s.q
+	},
+	"SDK": func(t *testing.T) (site, pubsub.Receiver) {
+		s := inProcess(t, nil)
+		return s, awssqs.NewQueue(s.clientV2(t), "orders")
+	},
+	"Watch": func(t *testing.T) (site, pubsub.Receiver) {
+		s := watchedOnServer(t)
+		return s, awssqs.NewQueue(s.clientV2(t), "orders")
+	},
+}
+
+func TestCopyReachesAHandlerThatObeysItsContext(t *testing.T) {
+	for way, open := range consumerQueues {
+		for _, seconds := range []time.Duration{0, 1, 5, 6, 11, 20, 21, 22, 29, 30, 31, 45, 60} {
+			for _, batchWait := range []time.Duration{0, 6 * time.Second} {
+				for _, concurrency := range []int{1, 10} {
+					t.Run(fmt.Sprintf("%s/%ds/batch=%v/concurrency=%d", way, seconds, batchWait, concurrency), func(t *testing.T) {
+						memsqstest.Test(t, func(t *testing.T) {
+							s, queue := open(t)
+							var charges atomic.Int64
+							charge := func(ctx context.Context, msgs []memsqs.Message) error {
+								err := call(ctx, seconds*time.Second)
+								if err == nil {
+									charges.Add(int64(len(msgs)))
+								}
+								return err
+							}
+							c := pubsub.Consumer{Queue: queue, Concurrency: concurrency, Handler: pubsub.Batch(10, batchWait, charge)}
+							c.Logger = slog.New(slog.DiscardHandler)
+							c.Hooks.LeaseLost = func(_ memsqs.Message, err error) { t.Errorf("lease lost: %v", err) }
+							s.fail(1, "ReceiveMessage", memsqstest.Duplicate)
+							go c.Run(t.Context())
+							s.q.Put("order 1")
+							s.q.WaitEmpty(time.Hour)
+							s.q.CheckWarnings()
+							require.EqualValues(t, 2, charges.Load())
+						})
+					})
 				}
-				c := pubsub.Consumer{Queue: q, Handler: charge, VisibilityTimeout: timeout, Logger: slog.New(slog.DiscardHandler)}
+			}
+		}
+	}
+}
+
+func TestConsumerGetsNoWarningForAnySeed(t *testing.T) {
+	seeds := uint64(1000)
+	if os.Getenv("MEMSQS_CI") == "" || testing.Short() {
+		seeds = 100
+	}
+	for _, way := range []string{"methods", "SDK"} {
+		for seed := range seeds {
+			memsqstest.Test(t, func(t *testing.T) {
+				s, queue := consumerQueues[way](t)
+				s.q.FailRandomly(seed, 0.2, "", memsqstest.Any)
+				var tried sync.Map
+				failFirst := func(ctx context.Context, m memsqs.Message) error {
+					_, again := tried.LoadOrStore(m.Body, true)
+					if err := call(ctx, time.Duration(1+seed%20)*time.Second); err != nil || again {
+						return err
+					}
+					return errors.New("the bank is down")
+				}
+				c := pubsub.Consumer{Queue: queue, Handler: failFirst, Logger: slog.New(slog.DiscardHandler)}
 				go c.Run(t.Context())
-				q.Put("order 1")
-				q.WaitEmpty(time.Hour)
-				require.Equal(t, want, charges.Load())
+				s.q.Put("order 1", "order 2", "order 3")
+				s.q.WaitEmpty(24 * time.Hour)
+				s.q.CheckWarnings()
+				require.False(t, t.Failed(), "%s, seed %d", way, seed)
 			})
-		})
+		}
 	}
 }

@@ -27,7 +27,7 @@ type leases struct {
 	queue memsqs.AnyQueue
 
 	mu       sync.Mutex       // guards the fields below
-	byHandle map[string]lease // by the result of key
+	byHandle map[string]lease // by receipt handle
 	latest   map[subject]lease
 
 	// late is a warning that the program has used a handle after its lease ended, or "".
@@ -38,11 +38,8 @@ type leases struct {
 	overlap string
 }
 
-// key returns the same text for both receipt handles of a duplicated message. They share one lease,
-// because a program can extend the timeout with one handle and delete the message with the other.
-func (s *leases) key(receiptHandle string) string {
-	return min(receiptHandle, engine.TwinHandle(s.queue, receiptHandle))
-}
+// twin returns the receipt handle of the other delivery, in case the message has been duplicated.
+func (s *leases) twin(receiptHandle string) string { return engine.TwinHandle(s.queue, receiptHandle) }
 
 // start records a lease for each message that a receive has returned.
 func (s *leases) start(msgs []memsqs.Message, fifo bool, now time.Time) {
@@ -57,8 +54,17 @@ func (s *leases) start(msgs []memsqs.Message, fifo bool, now time.Time) {
 		if fifo {
 			l.subject = subject{group: m.GroupID}
 		}
-		s.byHandle[s.key(m.ReceiptHandle)] = l
+		s.byHandle[m.ReceiptHandle] = l
 		s.latest[l.subject] = l
+	}
+}
+
+// duplicate records a lease for the copy of a message, if the first delivery has one.
+func (s *leases) duplicate(m memsqs.Message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first, ok := s.byHandle[s.twin(m.ReceiptHandle)]; ok {
+		s.setEnd(m.ReceiptHandle, first, m.InvisibleUntil)
 	}
 }
 
@@ -67,8 +73,7 @@ func (s *leases) start(msgs []memsqs.Message, fifo bool, now time.Time) {
 func (s *leases) use(receiptHandle string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := s.key(receiptHandle)
-	l, ok := s.byHandle[key]
+	l, ok := s.byHandle[receiptHandle]
 	if !ok || !now.After(l.end) {
 		return
 	}
@@ -77,7 +82,8 @@ func (s *leases) use(receiptHandle string, now time.Time) {
 		what, Short(now.Sub(l.end)))
 
 	latest := s.latest[l.subject]
-	receivedAgain := s.key(latest.ReceiptHandle) != key && !latest.start.Before(l.end)
+	isSameReceive := latest.ReceiptHandle == receiptHandle || latest.ReceiptHandle == s.twin(receiptHandle)
+	receivedAgain := !isSameReceive && !latest.start.Before(l.end)
 	if !receivedAgain {
 		return
 	}
@@ -91,14 +97,32 @@ func (s *leases) use(receiptHandle string, now time.Time) {
 func (s *leases) change(receiptHandle string, timeout time.Duration, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := s.key(receiptHandle)
-	l, ok := s.byHandle[key]
-	if !ok || timeout == 0 { // a timeout of zero releases the message, which ends the lease
-		delete(s.byHandle, key)
-		return
+	if timeout == 0 { // a timeout of zero releases the message, which ends the lease
+		delete(s.byHandle, receiptHandle)
+		delete(s.byHandle, s.twin(receiptHandle))
+	} else if l, ok := s.byHandle[receiptHandle]; ok {
+		s.setEnd(receiptHandle, l, now.Add(timeout))
 	}
-	l.end = now.Add(timeout)
-	s.byHandle[key] = l
+}
+
+// setEnd stores l with a new end. A later end also applies to the other delivery of a duplicated
+// message, because a program can extend the timeout with one handle and delete with the other. An
+// earlier end does not, because the other receiver cannot know about that backoff. s.mu must be held.
+func (s *leases) setEnd(receiptHandle string, l lease, end time.Time) {
+	l.end = end
+	s.byHandle[receiptHandle] = l
+	twin := s.twin(receiptHandle)
+	if other, ok := s.byHandle[twin]; ok && end.After(other.end) {
+		other.end = end
+		s.byHandle[twin] = other
+	}
+}
+
+// purge ends all leases, because the program can no longer extend them.
+func (s *leases) purge() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.byHandle)
 }
 
 // warnings returns the two warnings that [leases.use] records. Either can be empty.

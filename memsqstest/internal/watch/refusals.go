@@ -37,11 +37,11 @@ func (l *Log) markInjected(failure error) {
 	}
 }
 
-// wasInjected reports whether err is or wraps an error that markInjected has remembered.
-//
-// This works only for direct calls of the queue's methods. For an HTTP request, the server replaces
-// the error with the matching SQS error, so the log shows both the failure and a refusal.
+// wasInjected reports whether err comes from an error that markInjected has remembered.
 func (l *Log) wasInjected(err error) bool {
+	if sent, ok := errors.AsType[fault.Refusal](err); ok {
+		err = sent.Cause
+	}
 	e, ok := errors.AsType[*memsqs.Error](err)
 	if !ok {
 		return false

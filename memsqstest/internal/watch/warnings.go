@@ -22,14 +22,23 @@ func (q *Queue) Warnings(loop string) []string {
 	all = append(all, q.SlipWarnings()...)
 	all = append(all, q.groupWarning())
 	for _, operation := range q.Plan.Unused() {
-		all = append(all, fmt.Sprintf("the test makes more calls of %s fail than there were; does the program use another operation?",
-			cmp.Or(operation, "any operation")))
+		all = append(all, unusedWarning(operation))
 	}
 	if q.Plan.MissesDuplicate() && !q.FIFO() {
 		all = append(all, "the test makes more calls of ReceiveMessage fail than there were with messages, so no Duplicate has occurred; call Fail before the message is sent")
 	}
 	all = append(all, q.retentionWarning())
 	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
+}
+
+// unusedWarning returns the warning for a failure of an operation that has never occurred.
+func unusedWarning(operation string) string {
+	warning := fmt.Sprintf("the test makes more calls of %s fail than there were; does the program use another operation?",
+		cmp.Or(operation, "any operation"))
+	if operation == "ReceiveMessage" || operation == "" {
+		warning += " A long poll that was already waiting does not count, so call Fail before you start the program"
+	}
+	return warning
 }
 
 // groupWarning returns a warning if a FIFO queue has had many messages, all of one group.
