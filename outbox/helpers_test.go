@@ -185,6 +185,10 @@ func inBubble(t *testing.T, test func(env)) {
 	synctest.Test(t, func(t *testing.T) {
 		e := onSQLite(t)
 		e.db.SetMaxOpenConns(1)
+		t.Cleanup(func() {
+			e.db.Close()
+			synctest.Wait() // database/sql may still be opening a connection, which would create the file again
+		})
 		test(e)
 	})
 }
