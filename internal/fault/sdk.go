@@ -27,7 +27,7 @@ type errorV1 interface {
 // Describe returns the AWS error code and the message of an injected failure, which may wrap the
 // error that has them. It returns false for a failure of the transport, which has no such code.
 func Describe(failure error) (code, message string, ok bool) {
-	found, code, message := findCode(failure)
+	code, message, found := findCode(failure)
 	switch {
 	case found == nil:
 		return "", "", false
@@ -39,20 +39,20 @@ func Describe(failure error) (code, message string, ok bool) {
 	return code, "The test makes this call fail.", true
 }
 
-// findCode returns the error in the tree of failure that has an AWS error code, or nil. It also
-// returns that code, and the error's message if it has one.
-func findCode(failure error) (found error, code, message string) {
+// findCode searches the tree of failure for an error that has an AWS error code. It returns that
+// code, the error's message if it has one, and the error itself, which is nil if there is none.
+func findCode(failure error) (code, message string, found error) {
 	if e, ok := errors.AsType[codedError](failure); ok {
 		if e, ok := e.(interface{ ErrorMessage() string }); ok {
 			message = e.ErrorMessage()
 		}
-		return e, e.ErrorCode(), message
+		return e.ErrorCode(), message, e
 	}
 	// The SDK v1 has the code RequestError for a failure of its transport. AWS never sends it.
 	if e, ok := errors.AsType[errorV1](failure); ok && e.Code() != "" && e.Code() != "RequestError" {
-		return e, e.Code(), e.Message()
+		return e.Code(), e.Message(), e
 	}
-	return nil, "", ""
+	return "", "", nil
 }
 
 // withMeaning wraps an error of an SDK, so that callers of a queue's methods treat it like the same
