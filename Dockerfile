@@ -2,6 +2,9 @@
 #
 #   docker build -t memsqs .
 #   docker run --rm -p 127.0.0.1:9324:9324 memsqs -control -queue orders
+#
+# The image contains a static binary of 15 MB on BusyBox, and runs as the unprivileged user 65534.
+# The licence texts of memsqs, Go and the linked modules are in /usr/share/licenses.
 
 FROM golang:1.26-alpine AS build
 WORKDIR /src

@@ -2,6 +2,7 @@ package memsqs_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log"
@@ -175,6 +176,20 @@ func ExampleFIFOQueue() {
 	// ann pays in 100
 	// bob pays in 20
 	// ann draws 70
+}
+
+// Over a network, the response to a receive can get lost. Repeat the receive with the same
+// AttemptID, and it returns the messages that the first call has taken.
+func ExampleFIFOQueue_Receive() {
+	ctx := context.Background()
+	q, _ := memsqs.NewFIFOQueue(memsqs.Config{ContentBasedDeduplication: true})
+	q.Send(ctx, memsqs.SendInput{GroupID: "ann", Body: "ann pays in 100"})
+
+	in := memsqs.ReceiveInput{AttemptID: rand.Text()}
+	q.Receive(ctx, in) // Suppose that this response is lost.
+	msgs, _ := q.Receive(ctx, in)
+	fmt.Println(msgs[0].Body, "- receive", msgs[0].ReceiveCount)
+	// Output: ann pays in 100 - receive 1
 }
 
 // If you do not know whether a message has arrived, send it again with the same deduplication id.

@@ -19,6 +19,9 @@ import (
 // that the store needs on its own volume, or if one of the store's files has been removed or
 // replaced. [Store.Close] waits for a running Backup, so cancel ctx first if you do not want to
 // wait.
+//
+// A failed backup leaves no file, and does not affect the queues. If the process is killed during a
+// backup, delete the files with ".partial-" in their names.
 func (s *Store) Backup(ctx context.Context, path string) error {
 	s.backups.RLock()
 	defer s.backups.RUnlock()

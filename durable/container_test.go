@@ -134,7 +134,7 @@ func TestDumpOfTheGuideNeedsNoTemporaryFile(t *testing.T) {
 	manual(t) // skips the test outside the repository, which the child cannot do
 	withoutTemporaryFiles(t, func(path string) {
 		dumpedStore(t, path)
-		recipe(t, path, "Backup", 1)
+		recipe(t, path, "Back up with a dump", 0)
 		recipe(t, path, "Restore", 0)
 		s, q := openOrders(t, path, Options{})
 		require.Equal(t, 3, q.Stats().Messages)

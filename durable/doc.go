@@ -10,9 +10,9 @@
 // changes, set SyncInterval in [Options], and calls do not wait for the disk. If you also set
 // WriteThrough, only a power cut or a crash of the operating system can undo changes.
 //
-// The guide [Operations] covers deploys, backups, SQL queries on the file, a full disk, damage and
-// upgrades. It also has the cure for "panic: sql: Register called twice for driver sqlite", which
-// occurs if the program also imports GORM's pure-Go driver.
+// The guide [Operations] covers deploys, backups and SQL queries on the file, and [Repairs] covers
+// a full disk and damage. [Troubleshooting] has the cure for "panic: sql: Register called twice for
+// driver sqlite", which occurs if the program also imports GORM's pure-Go driver.
 //
 // # After a restart
 //
@@ -87,4 +87,6 @@
 //     the WAL grow.
 //
 // [Operations]: https://github.com/memsqs/memsqs/blob/main/docs/operations.md
+// [Repairs]: https://github.com/memsqs/memsqs/blob/main/docs/repairs.md
+// [Troubleshooting]: https://github.com/memsqs/memsqs/blob/main/docs/troubleshooting.md
 package durable

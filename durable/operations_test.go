@@ -21,7 +21,8 @@ import (
 	"github.com/memsqs/memsqs"
 )
 
-// These tests run the recipes of docs/operations.md. The functions below are copies of its Go code.
+// These tests run the recipes of docs/operations.md and docs/repairs.md. The functions below are
+// copies of their Go code.
 
 func openWhenFree(ctx context.Context, path string) (*Store, error) {
 	for {
@@ -79,15 +80,21 @@ func restoreAndOpen(ctx context.Context, backup, path string) (*Store, error) {
 	return Open(path, Options{})
 }
 
-// manual returns the page.
+// manual returns both pages.
 func manual(t *testing.T) string {
 	if _, err := os.Stat("../go.work"); err != nil {
 		t.Skip("the module is outside of its repository")
 	}
-	text, err := os.ReadFile("../docs/operations.md")
+	operations, err := os.ReadFile("../docs/operations.md")
 	require.NoError(t, err)
-	return string(text)
+	repairs, err := os.ReadFile("../docs/repairs.md")
+	require.NoError(t, err)
+	return string(operations) + string(repairs)
 }
+
+// backupHeadings are the headings of the scripts that make a backup: with VACUUM INTO, and with a
+// dump.
+var backupHeadings = []string{"Backup", "Back up with a dump"}
 
 func codeBlocks(text, language string) (blocks []string) {
 	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(text, -1) {
@@ -188,7 +195,7 @@ func TestRecipesAreCurrent(t *testing.T) {
 		require.Contains(t, string(source), strings.ReplaceAll(block, "durable.", ""))
 	}
 	forFIFO := strings.NewReplacer("durable.", "", "moveMessages", "moveFIFOMessages", "store.Queue(", "store.FIFOQueue(")
-	require.Contains(t, string(source), forFIFO.Replace(codeBlocks(page, "go")[1]))
+	require.Contains(t, string(source), forFIFO.Replace(codeBlocks(page, "go")[3]))
 	require.Len(t, codeBlocks(page, "sh"), 8, "a new recipe needs a test")
 	mod, err := os.ReadFile("go.mod")
 	require.NoError(t, err)
@@ -341,9 +348,9 @@ func TestRecipeBackupAndRestore(t *testing.T) {
 			if name == "go" {
 				require.NoError(t, backUp(t.Context(), s, filepath.Dir(path)))
 			} else {
-				recipe(t, path, "Backup", i)
+				recipe(t, path, backupHeadings[i], 0)
 				sent = l.more(t)
-				recipe(t, path, "Backup", i)
+				recipe(t, path, backupHeadings[i], 0)
 			}
 			backups, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "backup*.db*"))
 			require.Len(t, backups, 1)
@@ -387,8 +394,8 @@ func TestRecipeDumpThatFailsKeepsTheOldBackup(t *testing.T) {
 			s, q := openOrders(t, path, Options{})
 			send(t, q, "a")
 			require.NoError(t, s.Close())
-			_, section, _ := strings.Cut(manual(t), "## Backup\n")
-			script := strings.Replace(codeBlocks(section, "sh")[1], "sqlite3 queues.db .dump", dump, 1)
+			_, section, _ := strings.Cut(manual(t), "## Back up with a dump\n")
+			script := strings.Replace(codeBlocks(section, "sh")[0], "sqlite3 queues.db .dump", dump, 1)
 			out := shell(t, path, "echo old > backup.db; ("+script+") 2> /dev/null || echo failed; cat backup.*")
 			require.Equal(t, "failed\nold\n", out)
 		})
@@ -463,10 +470,10 @@ func TestRecipeBringBack(t *testing.T) {
 
 // A backup from before an upgrade keeps its format, and opens whole.
 func TestRecipeUpgrade(t *testing.T) {
-	for kind := range 2 {
+	for _, heading := range backupHeadings {
 		path := filepath.Join(filepath.Dir(crash(t, "testdata/format1/killed.db")), "queues.db")
 		shell(t, path, "mv killed.db queues.db; mv killed.db-wal queues.db-wal")
-		recipe(t, path, "Backup", kind)
+		recipe(t, path, heading, 0)
 		s, q := openOrders(t, path, Options{})
 		startLoad(t, s, q)
 		require.Equal(t, "2\n", shell(t, path, "sqlite3 queues.db 'PRAGMA user_version'"), "which older programs refuse")

@@ -35,7 +35,9 @@ var (
 type Options struct {
 	// SyncInterval, if positive, lets calls return before their changes are in the file. The store
 	// then writes all changes at this interval. This is much faster, but a crash undoes the changes
-	// of the last interval: new messages are lost, and deleted messages come back.
+	// of the last interval: new messages are lost, and deleted messages come back. A crash can also
+	// undo a receive, so without WriteThrough, a message that kills the process at once never uses
+	// up its attempts.
 	SyncInterval time.Duration
 
 	// WriteThrough protects changes against a crash of the program when SyncInterval is set. A call
@@ -50,6 +52,9 @@ type Options struct {
 	//
 	// By default, such messages are visible at once, because their receivers ended with the
 	// program. A message that is waiting for a retry stays hidden in either case.
+	//
+	// KeepInFlight also turns off the protection after a crash, which delivers the interrupted
+	// messages one at a time.
 	KeepInFlight bool
 
 	// BodyCache limits how many bytes of bodies and attributes stay in memory, for all queues
@@ -57,6 +62,7 @@ type Options struct {
 	// than memory. Zero keeps all bodies and attributes in memory.
 	//
 	// With a BodyCache:
+	//   - Opening a queue does not read large bodies.
 	//   - Messages that have not been written to the file yet always stay in memory.
 	//   - If a call reads a message from the file and finds it damaged, the store sets the message
 	//     aside, even without SetAsideDamaged.

@@ -42,7 +42,11 @@ type Options struct {
 	// PollInterval is how often Run checks for messages that other processes have stored. Each
 	// check is one query. Run checks sooner after a send through the same Box, and when a scheduled
 	// message is due. Zero means 50 milliseconds. Each check covers all Queues, so raise
-	// PollInterval if you have hundreds of them.
+	// PollInterval if you have hundreds of them. If only one process uses the outbox, you can raise
+	// it to a minute.
+	//
+	// However long the interval is, Run also looks for old records of Once every ten minutes, which
+	// can keep a serverless database awake.
 	PollInterval time.Duration
 
 	// Lease is how long a process's lock on a queue lasts unless the process renews it. Only the

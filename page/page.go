@@ -62,6 +62,28 @@ import (
 )
 
 // A Handler serves the dashboard. You can mount it at any path.
+//
+// The overview warns in these cases:
+//
+//   - A handler has had a message for more than 5 minutes or the queue's VisibilityTimeout,
+//     whichever is longer. If other messages are waiting, the threshold is at most 1 hour.
+//   - A message has failed or has been received three times, or messages keep coming back while
+//     none is deleted.
+//   - Messages are visible, but none has been received for 1 minute. The threshold is 10 seconds if
+//     nobody has ever received from the queue, 5 minutes if some messages are being handled, and 1
+//     hour if receives are waiting.
+//   - Within 5 minutes, the queue has grown by at least 100 messages and by at least a tenth.
+//   - The oldest message has used three quarters of its retention, or a delay is longer than the
+//     retention.
+//   - A message has expired in the last week, and the program has not restarted since.
+//   - A dead-letter queue has messages, even if only its source queue is on the dashboard.
+//   - A queue is closed, or has reached MaxInFlight or its Limit. A full queue whose Limit has Wait
+//     is reported only if it has stopped draining.
+//   - An outbox has a refused row, or a row or a series that has been due for 1 minute. Or its
+//     database fails, or takes more than 3 seconds to answer.
+//
+// Each filter of a list appears above that list, with a link that clears it. Changing the tab ends
+// a search.
 type Handler struct {
 	// Queues are the queues to show. If queues come and go, create a Handler for each request.
 	Queues []memsqs.AnyQueue

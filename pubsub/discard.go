@@ -20,17 +20,20 @@ import (
 //
 // The Consumer checks its MaxReceiveCount only when an attempt has failed, so that setting does not
 // stop a message that kills the process. To drop such a message too, let the handler check the
-// message's ReceiveCount first, and return a Permanent error if the count is above the limit. In a
-// dead-letter queue, use [memsqs.Progress] instead, because the ReceiveCount of a dead letter
-// includes the attempts in its first queue.
+// number of the attempt first, as the recipe [Give up without a dead-letter queue] does. The
+// message's ReceiveCount is not that number, because a dead letter keeps the count from its first
+// queue.
 //
-// The Consumer's queue can have a dead-letter queue and a MaxReceiveCount of its own. A message
-// goes to that dead-letter queue only if it reaches the queue's limit before the Consumer's limit.
+// Discard works with every queue, including FIFO queues and Amazon SQS. The queue can have a
+// dead-letter queue and a MaxReceiveCount of its own. A message goes to that dead-letter queue only
+// if it reaches the queue's limit before the Consumer's limit.
 //
 // Discard is a [Sender], so you can wrap it, for example to discard only some kinds of messages.
 // The wrapper must pass on its context. Discard accepts only the dead letters of a Consumer. It
 // refuses any other send, such as that of a [Publisher], with [memsqs.ErrInvalidParameterValue],
 // because nothing would log the loss.
+//
+// [Give up without a dead-letter queue]: https://github.com/memsqs/memsqs/blob/main/docs/recipes.md#give-up-without-a-dead-letter-queue
 const Discard = discard(0)
 
 // discard is the type of Discard. It is a number so that Discard can be a constant.

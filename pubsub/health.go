@@ -10,9 +10,9 @@ import (
 // Health reports whether a [Consumer] is running and can reach its queues.
 //
 // It does not show whether the work gets done. A Consumer looks healthy even if all its handlers
-// fail or are stuck, if the backlog grows, or if messages expire or become dead letters. To notice
-// these problems, set a HandlerTimeout, and watch the age of the oldest message and the length of
-// the dead-letter queue.
+// fail or are stuck, if the backlog grows, if messages expire or become dead letters, or if
+// messages that wait for a retry fill the queue's MaxInFlight. To notice these problems, set a
+// HandlerTimeout, and watch the age of the oldest message and the length of the dead-letter queue.
 type Health struct {
 	// Running is true while a call of Run or Drain is under way and has not begun to shut down.
 	Running bool

@@ -8,7 +8,7 @@
 // When Publish returns, the message is already in the queues. The server never makes outgoing
 // requests. The signature in an envelope is a placeholder, which no verifier accepts.
 //
-// The guide [SNS topics] has the rules, and the differences from Amazon SNS.
+// Start with the guide [SNS topics], which links to the rules and the differences from Amazon SNS.
 //
 // [SNS topics]: https://github.com/memsqs/memsqs/blob/main/docs/sns.md
 package snshttp
@@ -29,6 +29,9 @@ type Server struct{ b backend }
 
 // Serve adds SNS topics to an SQS server. Call it before clients use the server. You can call it
 // before or after [sqshttp.Server.Restore].
+//
+// The server's Fail then works for every SNS operation. A failure of "Publish" also applies to the
+// entries of a PublishBatch.
 //
 // Serve returns an error if the server already serves topics, or if a stored topic is damaged.
 func Serve(queues *sqshttp.Server) (*Server, error) {

@@ -44,8 +44,12 @@ func NewClient(server *sqshttp.Server, optFns ...func(*sqs.Options)) *sqs.Client
 }
 
 // ClientOf returns an SQS client whose calls are answered by the given queues. The name of a queue
-// also works as its URL. To make calls fail on demand, pass a queue of package memsqstest. If a
-// queue has no valid name, ClientOf fails the test immediately.
+// also works as its URL, and any other URL must end with that name. To make calls fail on demand,
+// pass a queue of package memsqstest. If a queue has no valid name, ClientOf fails the test
+// immediately.
+//
+// Each result of ClientOf keeps its own tags, policy and KMS key for a queue. So read those through
+// the client that has set them.
 //
 // Unlike a mock, the client waits for messages. So a long poll of an empty queue really takes its
 // whole wait time, unless the test runs in a synctest bubble, as with [memsqstest.Test].

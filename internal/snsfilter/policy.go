@@ -1,5 +1,5 @@
-// Package snsfilter parses and applies the filter policies of Amazon SNS. docs/sns.md lists the
-// rules.
+// Package snsfilter parses and applies the filter policies of Amazon SNS. docs/sns.md and
+// docs/sns-behaviour.md list the rules.
 //
 // Values of type any in this package hold decoded JSON.
 package snsfilter

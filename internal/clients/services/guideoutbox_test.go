@@ -25,9 +25,8 @@ func withOutbox(ctx context.Context, jobs pubsub.Sender, serve func(*sql.DB, *ou
 	db.SetMaxOpenConns(1) // SQLite has one writer. Inside a transaction, use tx; a call of db would deadlock.
 
 	box, err := outbox.New(ctx, db, outbox.Options{
-		Queues:        map[string]pubsub.Sender{"jobs": jobs},
-		CompactOnce:   true,                // Makes the records of RouteOnce smaller.
-		OnceRetention: 45 * 24 * time.Hour, // How long RouteOnce remembers a job. Set it if a queue has Forever.
+		Queues:      map[string]pubsub.Sender{"jobs": jobs},
+		CompactOnce: true, // Makes the records of RouteOnce smaller. Set it in every new program.
 	})
 	if err != nil {
 		return err
@@ -67,27 +66,4 @@ func bonusRoute(box *outbox.Box) pubsub.Route {
 		_, err := tx.ExecContext(ctx, `UPDATE users SET points = points + 1 WHERE address = $1`, address)
 		return err
 	})
-}
-
-func sendFromCommand(ctx context.Context, db *sql.DB, mail Mail) error {
-	// The outbox checks each job against its queue, so give it a stand-in: standard or FIFO, like the real queue.
-	standIn, err := memsqs.NewQueue(memsqs.Config{Name: "jobs"})
-	if err != nil {
-		return err
-	}
-	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": standIn}})
-	if err != nil {
-		return err
-	}
-	return mailJob.Send(ctx, box.Sender(db, "jobs"), mail)
-}
-
-func logStuckRows(ctx context.Context, box *outbox.Box) error {
-	stats, err := box.Stats(ctx)
-	for queue, s := range stats {
-		if s.Refused > 0 || s.Due > 0 && time.Since(s.OldestDue) > time.Minute {
-			log.Printf("outbox for %s is stuck: %d waiting, %d due, %d refused", queue, s.Waiting, s.Due, s.Refused)
-		}
-	}
-	return err
 }

@@ -4,14 +4,12 @@ package services_test
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
 	"sync"
 	"time"
 
 	"github.com/memsqs/memsqs"
-	"github.com/memsqs/memsqs/pubsub"
 )
 
 func receiveLoop(ctx context.Context, q memsqs.AnyQueue, handle func(context.Context, memsqs.Message) error) error {
@@ -62,27 +60,6 @@ func retryLater(ctx context.Context, q memsqs.AnyQueue, m memsqs.Message, cause 
 	}})
 }
 
-func showBlockedGroup(ctx context.Context, fifo *memsqs.FIFOQueue) error {
-	_, err := fifo.SendBatch(ctx, []memsqs.SendInput{
-		{Body: "ann pays", GroupID: "ann", DeduplicationID: "1"},
-		{Body: "ann cancels", GroupID: "ann", DeduplicationID: "2"},
-		{Body: "bob pays", GroupID: "bob", DeduplicationID: "3"},
-	})
-	if err != nil {
-		return err
-	}
-	for range 3 {
-		msgs, err := fifo.Receive(ctx, memsqs.ReceiveInput{})
-		if err != nil {
-			return err
-		}
-		for _, m := range msgs {
-			fmt.Println(m.Body)
-		}
-	}
-	return nil
-}
-
 func sendTwice(ctx context.Context, fifo *memsqs.FIFOQueue) error {
 	in := memsqs.SendInput{Body: "order 17 is paid", GroupID: "ann", DeduplicationID: "order-17-paid"}
 	for range 2 {
@@ -92,13 +69,4 @@ func sendTwice(ctx context.Context, fifo *memsqs.FIFOQueue) error {
 	}
 	fmt.Println(fifo.Stats().Messages) // Prints 1.
 	return nil
-}
-
-func receiveWithRetry(ctx context.Context, fifo pubsub.Receiver) ([]memsqs.Message, error) {
-	in := memsqs.ReceiveInput{WaitTime: new(20 * time.Second), AttemptID: rand.Text()} // crypto/rand
-	msgs, err := fifo.Receive(ctx, in)
-	if err != nil && ctx.Err() == nil {
-		return fifo.Receive(ctx, in) // Returns the messages that the first call has taken.
-	}
-	return msgs, err
 }

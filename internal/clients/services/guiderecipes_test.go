@@ -3,24 +3,17 @@
 package services_test
 
 import (
-	"cmp"
 	"context"
 	"crypto/cipher"
 	"database/sql"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
 	"log/slog"
-	"math"
-	"runtime/debug"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/aws/aws-lambda-go/events"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/memsqs/memsqs"
@@ -193,7 +186,16 @@ func newBatchConsumer(events pubsub.Receiver, insert func(ctx context.Context, r
 			for _, m := range msgs {
 				rows = append(rows, m.Body)
 			}
-			return insert(ctx, rows)
+			if err := insert(ctx, rows); err == nil || ctx.Err() != nil {
+				return err
+			}
+			failed := make(map[int]error) // One bad row fails the statement, so try each row alone.
+			for i := range rows {
+				if err := insert(ctx, rows[i:i+1]); err != nil {
+					failed[i] = err
+				}
+			}
+			return &memsqs.BatchError{Failed: failed}
 		}),
 	}
 }
@@ -215,101 +217,6 @@ func keepHistory(c *pubsub.Consumer, history *slog.Logger) {
 		}
 		history.Info("given up", "id", m.ID, "error", err)
 	}
-}
-
-type Event struct {
-	Type   string          `json:"detail-type"`
-	Detail json.RawMessage `json:"detail"`
-}
-
-func eventRoute(ship func(ctx context.Context, order int) error) pubsub.Route {
-	return pubsub.Kind[Event]("").Route(func(ctx context.Context, m memsqs.Message, e Event) error {
-		if e.Type != "Order Paid" {
-			return fmt.Errorf("unknown event %q", e.Type)
-		}
-		var detail struct{ Order int }
-		if err := json.Unmarshal(e.Detail, &detail); err != nil {
-			return pubsub.Permanent(err)
-		}
-		return ship(ctx, detail.Order)
-	})
-}
-
-func lambdaHandler(handle func(context.Context, memsqs.Message) error) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
-	try := func(ctx context.Context, m memsqs.Message) (err error) {
-		defer func() {
-			if v := recover(); v != nil {
-				err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
-			}
-		}()
-		return handle(ctx, m)
-	}
-	return func(ctx context.Context, event events.SQSEvent) (response events.SQSEventResponse, _ error) {
-		// Stop in time to respond, because a timeout would fail the finished jobs too.
-		if deadline, ok := ctx.Deadline(); ok {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, deadline.Add(-500*time.Millisecond))
-			defer cancel()
-		}
-		blocked := make(map[string]error) // The failure that holds back each FIFO group.
-		for _, record := range event.Records {
-			m := messageOf(record)
-			err := cmp.Or(blocked[m.GroupID], ctx.Err())
-			if err == nil {
-				err = try(ctx, m)
-			}
-			if err == nil {
-				continue
-			}
-			log.Printf("message %s: %v", m.ID, err)
-			response.BatchItemFailures = append(response.BatchItemFailures, events.SQSBatchItemFailure{ItemIdentifier: m.ID})
-			if strings.HasSuffix(record.EventSourceARN, ".fifo") {
-				blocked[m.GroupID] = fmt.Errorf("waits for message %s", m.ID)
-			}
-		}
-		return response, nil
-	}
-}
-
-func messageOf(r events.SQSMessage) memsqs.Message {
-	number := func(name string) int64 {
-		n, _ := strconv.ParseInt(r.Attributes[name], 10, 64)
-		return n
-	}
-	attributes := make(map[string]memsqs.Attribute)
-	for name, a := range r.MessageAttributes {
-		attribute := memsqs.Attribute{DataType: a.DataType, BinaryValue: a.BinaryValue}
-		if a.StringValue != nil {
-			attribute.StringValue = *a.StringValue
-		}
-		attributes[name] = attribute
-	}
-	return memsqs.Message{
-		ID:              r.MessageId,
-		Body:            r.Body,
-		Attributes:      attributes,
-		GroupID:         r.Attributes["MessageGroupId"],
-		ReceiveCount:    int(number("ApproximateReceiveCount")),
-		SentAt:          time.UnixMilli(number("SentTimestamp")),
-		FirstReceivedAt: time.UnixMilli(number("ApproximateFirstReceiveTimestamp")),
-	}
-}
-
-func newLambda(routes ...pubsub.Route) func(context.Context, events.SQSEvent) (events.SQSEventResponse, error) {
-	var limited []pubsub.Route
-	for _, route := range routes {
-		limited = append(limited, withLimits(route, math.MaxInt, 5*time.Second)) // The redrive policy limits the attempts.
-	}
-	return lambdaHandler(pubsub.ByKind(limited...))
-}
-
-func routeOnceIn[T any](box *outbox.Box, queue string, kind pubsub.Kind[T], handle func(context.Context, *sql.Tx, memsqs.Message, T) error) pubsub.Route {
-	return kind.Route(func(ctx context.Context, m memsqs.Message, job T) error {
-		once := box.Once(queue+":"+string(kind), func(ctx context.Context, tx *sql.Tx, m memsqs.Message) error {
-			return handle(ctx, tx, m, job)
-		})
-		return once(ctx, m)
-	})
 }
 
 func newTopic(archive, mailer pubsub.Sender) *pubsub.Topic {
@@ -381,4 +288,37 @@ func (q encrypted) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsq
 		}
 	}
 	return msgs, err
+}
+
+func waitWhenThrottled(c *pubsub.Consumer, isThrottled func(error) bool) {
+	handle := c.Handler
+	turn := time.Tick(2 * time.Second) // Each tick wakes one waiting job.
+	c.Handler = func(ctx context.Context, m memsqs.Message) error {
+		for try := 1; ; try++ {
+			err := handle(ctx, m)
+			if err == nil || !isThrottled(err) || try == 6 {
+				return err
+			}
+			for range try { // Wait longer each time, because refused calls may count against the limit.
+				select {
+				case <-turn:
+				case <-ctx.Done(): // A HandlerTimeout or a shutdown costs an attempt too.
+					return err
+				}
+			}
+		}
+	}
+}
+
+func sendFromCommand(ctx context.Context, db *sql.DB, mail Mail) error {
+	// The outbox checks each job against its queue, so give it a stand-in: standard or FIFO, like the real queue.
+	standIn, err := memsqs.NewQueue(memsqs.Config{Name: "jobs"})
+	if err != nil {
+		return err
+	}
+	box, err := outbox.New(ctx, db, outbox.Options{Queues: map[string]pubsub.Sender{"jobs": standIn}})
+	if err != nil {
+		return err
+	}
+	return mailJob.Send(ctx, box.Sender(db, "jobs"), mail)
 }

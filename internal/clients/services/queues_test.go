@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"testing"
 	"time"
@@ -86,42 +85,6 @@ func TestRetryLaterHidesTheMessageWithItsError(t *testing.T) {
 		assert.Equal(t, time.Minute, time.Until(state.InvisibleUntil))
 		assert.Equal(t, "down", state.Failure.Error)
 	})
-}
-
-// loseFirstAnswer is a queue whose first receive takes effect, but returns an error.
-type loseFirstAnswer struct {
-	*memsqs.FIFOQueue
-	lost bool
-}
-
-func (q *loseFirstAnswer) Receive(ctx context.Context, in memsqs.ReceiveInput) ([]memsqs.Message, error) {
-	msgs, err := q.FIFOQueue.Receive(ctx, in)
-	if !q.lost {
-		q.lost = true
-		return nil, io.ErrUnexpectedEOF
-	}
-	return msgs, err
-}
-
-func TestRepeatedReceiveReturnsTheLostMessage(t *testing.T) {
-	fifo := newFIFOQueue(t)
-	require.NoError(t, mailJob.Send(t.Context(), fifo, Mail{}, pubsub.WithGroup("ann")))
-	msgs, err := receiveWithRetry(t.Context(), &loseFirstAnswer{FIFOQueue: fifo})
-	require.NoError(t, err)
-	require.Len(t, msgs, 1)
-	assert.Equal(t, 1, msgs[0].ReceiveCount)
-}
-
-func Example_blockedGroup() {
-	fifo, err := memsqs.NewFIFOQueue(memsqs.Config{})
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println(showBlockedGroup(context.Background(), fifo))
-	// Output:
-	// ann pays
-	// bob pays
-	// <nil>
 }
 
 func Example_deduplication() {

@@ -1,4 +1,4 @@
-// This file checks what docs/operations.md says about renaming a queue behind an outbox.
+// This file checks what docs/repairs.md says about renaming a queue behind an outbox.
 
 package services_test
 

@@ -37,19 +37,27 @@ func TestGuidesHaveThisCode(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "") // A copy of statements is inside a function.
 	}
-	for _, guide := range []struct{ page, file, pattern string }{
-		{"services.md", "guide_test.go", "```go\n((?:func|type) .*?)```"},
-		{"services.md", "guide_test.go", "```go\npackage main\n.*?\n\\)\n\n(.*?)\nfunc run"}, // program_test.go runs the rest
-		{"services.md", "guide_test.go", "```go\n((?:for _|deadMails|var telemetry).*?)```"},
-		{"outbox.md", "guideoutbox_test.go", "```go\n((?:func|const|db,|box,|later|inTime,|stats,) .*?)```"},
-		{"recipes.md", "guiderecipes_test.go", "```go\n(.*?)```"},
-		{"queues.md", "guidequeues_test.go", "```go\n(func .*?)```"},
-		{"operations.md", "rename_test.go", "```go\n(func moveMessages.*?)```"},
+	files, err := filepath.Glob("guide*_test.go")
+	require.NoError(t, err)
+	copies := read("rename_test.go")
+	for _, file := range files {
+		copies += read(file)
+	}
+	for _, guide := range []struct{ page, pattern string }{
+		{"services.md", "```go\n((?:func|for _|deadMails).*?)```"},
+		{"services.md", "```go\npackage main\n.*?\n\\)\n\n(.*?)\nfunc run"}, // program_test.go runs the rest
+		{"amazon-sqs.md", "```go\n(.*?)```"},
+		{"lambda.md", "```go\n(.*?)```"},
+		{"monitoring.md", "```go\n((?:func|var|stats,) .*?)```"},
+		{"outbox.md", "```go\n((?:func|const|db,|box,|later|inTime,) .*?)```"},
+		{"recipes.md", "```go\n(.*?)```"},
+		{"queues.md", "```go\n(func .*?)```"},
+		{"repairs.md", "```go\n(.*?)```"},
 	} {
 		blocks := regexp.MustCompile("(?s)"+guide.pattern).FindAllStringSubmatch(read("../../../docs/"+guide.page), -1)
 		require.NotEmpty(t, blocks, guide.page)
 		for _, block := range blocks {
-			require.True(t, strings.Contains(read(guide.file), block[1]), "%s lacks this code of %s:\n%s", guide.file, guide.page, block[1])
+			require.True(t, strings.Contains(copies, block[1]), "no file has a copy of this code of %s:\n%s", guide.page, block[1])
 		}
 	}
 }

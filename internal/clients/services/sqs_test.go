@@ -1,4 +1,4 @@
-// This file checks what docs/services.md says about a queue on Amazon SQS.
+// This file checks what docs/amazon-sqs.md says about a queue on Amazon SQS.
 
 package services_test
 

@@ -43,7 +43,7 @@ func (r *records) everything(t *testing.T, store *durable.Store, server *mailSer
 	box, err := outbox.New(t.Context(), db, outbox.Options{
 		Queues:        map[string]pubsub.Sender{"jobs": otelmemsqs.Telemetry{}.Sender("jobs", jobs)},
 		CompactOnce:   true,
-		OnceRetention: 45 * 24 * time.Hour,
+		OnceRetention: memsqs.Forever,
 		PollInterval:  time.Minute,
 	})
 	require.NoError(t, err)

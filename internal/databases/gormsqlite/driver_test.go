@@ -26,7 +26,7 @@ func TestTagLeavesTheNameToGORM(t *testing.T) {
 	require.NoError(t, err, out)
 	require.Equal(t, "no coffee\nship tea\n[{1 tea}]\n", out)
 
-	guide, err := os.ReadFile("../../../docs/operations.md")
+	guide, err := os.ReadFile("../../../docs/troubleshooting.md")
 	require.NoError(t, err)
 	require.Contains(t, string(guide), "-tags "+tag)
 }
