@@ -77,7 +77,7 @@ func restoreAndOpen(ctx context.Context, backup, path string) (*Store, error) {
 	if err := Restore(ctx, backup, path); err != nil {
 		return nil, err
 	}
-	return Open(path, Options{})
+	return Open(path, Options{BodyCache: 64 << 20})
 }
 
 // manual returns both pages.

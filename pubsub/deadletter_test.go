@@ -342,6 +342,15 @@ func TestDeadLetterPassesThroughItsWrapperAndKnowsItsSource(t *testing.T) {
 	})
 }
 
+func TestConsumersOwnLimitNeedsItsOwnDeadLetterQueue(t *testing.T) {
+	q, _ := withDeadLetters(t, 3)
+	c := &pubsub.Consumer{Queue: q, Handler: newJournal().failing(1, errThrottled), MaxReceiveCount: 2}
+	err := c.Drain(t.Context())
+	require.ErrorIs(t, err, memsqs.ErrMissingParameter)
+	require.ErrorContains(t, err, "there is no DeadLetterQueue on the Consumer")
+	require.ErrorContains(t, err, "leave MaxReceiveCount at 0")
+}
+
 func TestNilQueuesOfAConsumerCountAsUnset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, none := range []memsqs.AnyQueue{(*memsqs.Queue)(nil), (*memsqs.FIFOQueue)(nil), struct{ memsqs.AnyQueue }{}} {

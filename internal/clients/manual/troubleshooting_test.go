@@ -27,6 +27,10 @@ var foreignQuotes = []string{
 	"database is locked",                           // SQLite
 	"database disk image is malformed",             // SQLite
 	"disk I/O error",                               // SQLite
+	"file is not a database",                       // SQLite
+	"context deadline exceeded",                    // context
+	"context canceled",                             // context
+	"no such table",                                // SQLite
 }
 
 func TestTroubleshootingQuotesRealLines(t *testing.T) {

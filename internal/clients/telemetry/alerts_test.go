@@ -34,6 +34,12 @@ func TestAlerts(t *testing.T) {
 		failure := errors.New("no stock")
 
 		s.put(s.queue(memsqs.Config{Name: "expired-early", Retention: time.Minute}))
+		movedEarly := s.queue(memsqs.Config{Name: "moved-early", DeadLetterQueue: s.queue(memsqs.Config{Name: "early-dead"}), MaxReceiveCount: 1})
+		s.put(movedEarly)
+		for range 2 { // The second receive moves the message, as at the start after a crash.
+			_, err := movedEarly.Receive(t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(time.Duration(0))})
+			require.NoError(t, err)
+		}
 		time.Sleep(2 * time.Minute)
 
 		healthy, failing := s.queue(memsqs.Config{Name: "healthy"}), s.queue(memsqs.Config{Name: "failing"})
@@ -77,7 +83,7 @@ func TestAlerts(t *testing.T) {
 
 	lasting := []string{"QueueIsBehind orders-deadline", "QueueIsBehind failing", "ReceiversFail failing"}
 	fired := slices.Concat(lasting, []string{
-		"NewDeadLetters orders.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo",
+		"NewDeadLetters orders.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo", "NewDeadLetters moved-early",
 		"MessagesExpired expiring", "MessagesExpired expired-early",
 	})
 	t.Run("command", func(t *testing.T) { command.check(t, fired, lasting) })
