@@ -40,16 +40,18 @@ jobs:
 
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120 # without a cache, .ci/run can take an hour
     container:
       image: golang:1.26-bookworm # .ci/run installs packages of Debian
       options: --init --privileged # tests mount small volumes, and use strace
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the checks of compatibility need old releases
+          fetch-depth: 0 # the checks of compatibility and of the pins need the whole history
       - uses: actions/setup-node@v5
         with:
           node-version: 20
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+      - run: .ci/pin -check # with old pins on main, users would install old code
+        if: github.event_name == 'push'
