@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/memsqs/memsqs"
-	"github.com/memsqs/memsqs/otelmemsqs"
 	"github.com/memsqs/memsqs/outbox"
 	"github.com/memsqs/memsqs/pubsub"
 )
@@ -21,16 +19,6 @@ func ready(c *pubsub.Consumer) http.HandlerFunc {
 			http.Error(w, "not ready", http.StatusServiceUnavailable)
 		}
 	}
-}
-
-func instrument(consumer *pubsub.Consumer, jobs, dead *memsqs.Queue) error {
-	var telemetry otelmemsqs.Telemetry
-	telemetry.Instrument("jobs", consumer) // Durations, errors and traces of the handlers.
-	queues := func() []memsqs.AnyQueue { return []memsqs.AnyQueue{jobs, dead} }
-	if err := telemetry.Observe(queues); err != nil { // Queue lengths and ages.
-		return err
-	}
-	return nil
 }
 
 func logStuckRows(ctx context.Context, box *outbox.Box) error {

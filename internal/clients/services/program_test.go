@@ -4,14 +4,18 @@ package services_test
 
 import (
 	"bufio"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -26,19 +30,28 @@ type firstService struct {
 	dir string
 }
 
-// buildFirstService builds the program with another address, and with a statement in place of
-// sending the mail.
-func buildFirstService(t *testing.T, address, send string) firstService {
+// codeBlock returns the Go block of a page of the manual that starts with the given text.
+func codeBlock(t *testing.T, page, start string) string {
+	guide, err := os.ReadFile("../../../docs/" + page)
+	require.NoError(t, err)
+	match := regexp.MustCompile("(?s)```go\n(" + regexp.QuoteMeta(start) + ".*?)```").FindSubmatch(guide)
+	require.NotNil(t, match, "%s has no block that starts with %q", page, start)
+	return string(match[1])
+}
+
+// Tests replace these parts of the program.
+const (
+	itsAddress = "localhost:8080"
+	itsWork    = `log.Printf("to %s: %s", mail.To, mail.Text)`
+)
+
+// buildFirstService builds the program, with each key of changes replaced by its value.
+func buildFirstService(t *testing.T, changes map[string]string) firstService {
 	if testing.Short() {
 		t.Skip("builds a program")
 	}
-	guide, err := os.ReadFile("../../../docs/services.md")
-	require.NoError(t, err)
-	program := string(regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(guide)[1])
-	for old, replacement := range map[string]string{
-		"localhost:8080": address,
-		`log.Printf("to %s: %s", mail.To, mail.Text)`: send,
-	} {
+	program := codeBlock(t, "services.md", "package main")
+	for old, replacement := range changes {
 		require.Contains(t, program, old)
 		program = strings.ReplaceAll(program, old, replacement)
 	}
@@ -79,7 +92,7 @@ func TestFirstServiceWithItsPortTakenUsesUpNoAttempts(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()
-	s := buildFirstService(t, taken.Addr().String(), "time.Sleep(time.Second)")
+	s := buildFirstService(t, map[string]string{itsAddress: taken.Addr().String(), itsWork: "time.Sleep(time.Second)"})
 	s.withQueues(func(jobs, _ *memsqs.Queue) {
 		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "ann@example.com"}))
 	})
@@ -93,7 +106,7 @@ func TestFirstServiceWithItsPortTakenUsesUpNoAttempts(t *testing.T) {
 }
 
 func TestLogOfTheFirstServiceNamesAJobThatKillsIt(t *testing.T) {
-	s := buildFirstService(t, "127.0.0.1:0", "os.Exit(3)")
+	s := buildFirstService(t, map[string]string{itsAddress: "127.0.0.1:0", itsWork: "os.Exit(3)"})
 	var id string
 	s.withQueues(func(jobs, _ *memsqs.Queue) {
 		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "ann@example.com"}))
@@ -120,4 +133,50 @@ func TestLogOfTheFirstServiceNamesAJobThatKillsIt(t *testing.T) {
 		assert.Equal(t, 1, dead.Stats().Messages)
 	})
 	assert.Empty(t, log, "later starts do not repeat the line")
+}
+
+// The test changes the program as docs/monitoring.md tells its readers to.
+func TestFirstServiceWithTheLinesForMonitoring(t *testing.T) {
+	dashboard := regexp.MustCompile(`.*Outboxes:.*`).ReplaceAllString(codeBlock(t, "monitoring.md", "page.Record"), "")
+	provider := codeBlock(t, "monitoring.md", "exporter,")
+	telemetry := codeBlock(t, "monitoring.md", "var telemetry")
+	imports := `import ("github.com/memsqs/memsqs/otelmemsqs"`
+	for _, comment := range regexp.MustCompile(`// (.*)`).FindAllStringSubmatch(provider, -1) {
+		imports += fmt.Sprintf("; %q", comment[1])
+	}
+	cmd := buildFirstService(t, map[string]string{
+		"import (": imports,
+		`http.Handle("POST /welcome", welcome(jobs))`:                                  provider + telemetry,
+		`http.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{jobs, dead}})`: dashboard,
+
+		itsAddress:               "127.0.0.1:0",
+		"defer listener.Close()": "fmt.Println(listener.Addr())",
+	}).command()
+	cmd.Stderr = t.Output()
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { cmd.Wait() }) // the end of the test's context kills it
+	var address string
+	_, err = fmt.Fscan(stdout, &address)
+	require.NoError(t, err)
+
+	answer, err := http.Post("http://"+address+"/welcome?to=nobody", "", nil)
+	require.NoError(t, err)
+	answer.Body.Close()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		get := func(path string) string {
+			answer, err := http.Get("http://" + address + path)
+			require.NoError(t, err)
+			defer answer.Body.Close()
+			body, err := io.ReadAll(answer.Body)
+			require.NoError(t, err)
+			return string(body)
+		}
+		assert.Contains(t, get("/queues/"), "1 dead letter")
+		metrics := get("/metrics")
+		for _, name := range []string{"messaging_client_sent_messages", "memsqs_consumer_dead_lettered", "memsqs_queue_dead_lettered"} {
+			assert.Regexp(t, name+`_total{.*"jobs".*} 1\n`, metrics)
+		}
+	}, time.Minute, 10*time.Millisecond)
 }

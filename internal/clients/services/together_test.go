@@ -62,7 +62,9 @@ func (r *records) everything(t *testing.T, store *durable.Store, server *mailSer
 			r.handled.Add(1)
 		}
 	}
-	require.NoError(t, instrument(c, stored, dead))
+	var telemetry otelmemsqs.Telemetry
+	telemetry.Instrument("jobs", c)
+	require.NoError(t, telemetry.Observe(func() []memsqs.AnyQueue { return []memsqs.AnyQueue{stored, dead} }))
 	keepHistory(c, slog.New(slog.NewTextHandler(&r.history, nil)))
 
 	send := func(ctx context.Context, address string) error {

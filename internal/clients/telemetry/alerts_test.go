@@ -2,11 +2,6 @@ package telemetry
 
 import (
 	"errors"
-	"fmt"
-	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,15 +14,10 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-const minutes = 30 // of a recording
-
 // The documented rules fire for each queue that has a problem, and for no other queue.
 func TestAlerts(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); err != nil {
-		require.NotEqual(t, "1", os.Getenv("MEMSQS_CI"), "promtool is missing; .ci/alerts installs it")
-		t.Skip("promtool is missing")
-	}
-	command, program := make(recording), make(recording)
+	needPromtool(t)
+	command, program := newRecording(), newRecording()
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t)
 		require.NoError(t, s.Observe(s.server.Queues))
@@ -36,10 +26,7 @@ func TestAlerts(t *testing.T) {
 		s.put(s.queue(memsqs.Config{Name: "expired-early", Retention: time.Minute}))
 		movedEarly := s.queue(memsqs.Config{Name: "moved-early", DeadLetterQueue: s.queue(memsqs.Config{Name: "early-dead"}), MaxReceiveCount: 1})
 		s.put(movedEarly)
-		for range 2 { // The second receive moves the message, as at the start after a crash.
-			_, err := movedEarly.Receive(t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(time.Duration(0))})
-			require.NoError(t, err)
-		}
+		s.exhaust(movedEarly)
 		time.Sleep(2 * time.Minute)
 
 		healthy, failing := s.queue(memsqs.Config{Name: "healthy"}), s.queue(memsqs.Config{Name: "failing"})
@@ -69,10 +56,17 @@ func TestAlerts(t *testing.T) {
 		require.NoError(t, err)
 		defer tx.Rollback()
 
-		for minute := range minutes {
-			command.add(minute, s.server)
-			program.add(minute, s.exporter)
+		full := s.Sender("full", s.queue(memsqs.Config{Name: "full", Limit: &memsqs.Limit{MaxBytes: 1}}))
+		unreachable := s.Sender("unreachable", s.remote("unreachable"))
+
+		for minute := range 30 {
+			command.add(scrape(s.server))
+			program.add(scrape(s.exporter))
+			repair := s.server.Fail(-1, "SendMessage", errors.New("connection refused"))
+			require.Error(t, send(t.Context(), unreachable))
+			repair()
 			if minute == 12 { // when the series are no longer new
+				require.ErrorIs(t, send(t.Context(), full), memsqs.ErrQueueFull)
 				for _, q := range queues {
 					s.put(q)
 				}
@@ -81,62 +75,26 @@ func TestAlerts(t *testing.T) {
 		}
 	})
 
-	lasting := []string{"QueueIsBehind orders-deadline", "QueueIsBehind failing", "ReceiversFail failing"}
+	lasting := []string{
+		"QueueIsBehind orders-deadline", "QueueIsBehind failing", "ReceiversFail failing",
+		"DeadLettersWait early-dead", "DeadLettersWait orders-dead.fifo", "DeadLettersWait mail_dlq", "DeadLettersWait sms-dead.fifo",
+	}
 	fired := slices.Concat(lasting, []string{
 		"NewDeadLetters orders.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo", "NewDeadLetters moved-early",
 		"MessagesExpired expiring", "MessagesExpired expired-early",
 	})
-	t.Run("command", func(t *testing.T) { command.check(t, fired, lasting) })
+	check := func(t *testing.T, r *recording, fired, lasting []string) {
+		r.expect(firedInTheLast(30), fired...)
+		r.expect("ALERTS", lasting...)
+		r.check(t)
+	}
+	t.Run("command", func(t *testing.T) { check(t, command, fired, lasting) })
 	t.Run("otelmemsqs", func(t *testing.T) {
-		outboxes := []string{"OutboxIsStuck not-running", "OutboxIsStuck", "OutboxHasRefusedRows small"}
-		fired := slices.Concat(fired, outboxes, []string{"NewDeadLetters mail", "NewDeadLetters sms.fifo"})
-		program.check(t, fired, slices.Concat(lasting, outboxes))
+		own := []string{"OutboxIsStuck not-running", "OutboxIsStuck", "OutboxHasRefusedRows small", "SendsFail unreachable"}
+		fired := slices.Concat(fired, own, []string{"NewDeadLetters mail", "NewDeadLetters sms.fifo", "QueueIsFull full"})
+		check(t, program, fired, slices.Concat(lasting, own))
 		for _, rule := range submatches(`alert: (\w+)`, manual(t)) {
 			require.Contains(t, strings.Join(fired, " "), rule, "the rule has no test")
 		}
 	})
-}
-
-// A recording has the value of each series at each minute.
-type recording map[string][]string
-
-func (r recording) add(minute int, metrics http.Handler) {
-	for _, line := range submatches(`(?m)^(memsqs_.*)`, scrape(metrics)) {
-		i := strings.LastIndexByte(line, ' ')
-		series := line[:i]
-		if r[series] == nil {
-			r[series] = slices.Repeat([]string{"_"}, minutes) // no sample
-		}
-		r[series][minute] = line[i+1:]
-	}
-}
-
-// check tests which alerts fire at any time, and which still fire at the end. Each is "rule queue",
-// or "rule" if it has no queue.
-func (r recording) check(t *testing.T, fired, lasting []string) {
-	var test strings.Builder
-	test.WriteString("rule_files: [rules.yml]\ntests:\n- interval: 1m\n  input_series:\n")
-	for series, values := range r {
-		fmt.Fprintf(&test, "  - {series: %q, values: %q}\n", series, strings.Join(values, " "))
-	}
-	test.WriteString("  promql_expr_test:\n")
-	for expr, alerts := range map[string][]string{`max_over_time(ALERTS{alertstate="firing"}[1h])`: fired, "ALERTS": lasting} {
-		fmt.Fprintf(&test, "  - expr: count by (alertname, messaging_destination_name) (%s)\n    eval_time: %dm\n    exp_samples:\n", expr, minutes-1)
-		for _, alert := range alerts {
-			rule, queue, _ := strings.Cut(alert, " ")
-			if queue != "" {
-				queue = fmt.Sprintf(", messaging_destination_name=%q", queue)
-			}
-			fmt.Fprintf(&test, "    - {labels: '{alertname=%q%s}', value: 1}\n", rule, queue)
-		}
-	}
-	rules := submatches("(?s)```yaml\n(.*?)```", manual(t))
-	require.Len(t, rules, 1)
-
-	promtool := exec.Command("promtool", "test", "rules", "test.yml")
-	promtool.Dir = t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "rules.yml"), []byte(rules[0]), 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "test.yml"), []byte(test.String()), 0o600))
-	output, err := promtool.CombinedOutput()
-	require.NoError(t, err, "%s", output)
 }

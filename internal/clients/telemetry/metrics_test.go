@@ -109,6 +109,20 @@ func (s *service) put(q pubsub.Sender) {
 	require.NoError(s.t, err)
 }
 
+// exhaust turns a message into a dead letter without a Consumer, as at the start after a crash. The
+// queue must allow one receive, so that the second moves the message.
+func (s *service) exhaust(q pubsub.Receiver) {
+	for range 2 {
+		_, err := q.Receive(s.t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(time.Duration(0))})
+		require.NoError(s.t, err)
+	}
+}
+
+func send(ctx context.Context, q pubsub.Sender) error {
+	_, err := q.Send(ctx, memsqs.SendInput{Body: "17"})
+	return err
+}
+
 func scrape(h http.Handler) string {
 	synctest.Wait()
 	w := httptest.NewRecorder()
@@ -157,5 +171,16 @@ func TestErrorTypeIsTheCodeOfSQS(t *testing.T) {
 			stop()
 		}
 		require.Equal(t, codes, submatches(`messaging_client_sent_messages_total{error_type="(.*?)"`, scrape(s.exporter)))
+	})
+}
+
+// Users have copied the rule QueueIsFull, so this label must stay, although it is an error's text.
+func TestErrorTypeOfAFullQueueNeverChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		sender := s.Sender("orders", s.queue(memsqs.Config{Name: "orders", Limit: &memsqs.Limit{MaxMessages: 1}}))
+		require.NoError(t, send(t.Context(), sender))
+		require.ErrorIs(t, send(t.Context(), sender), memsqs.ErrQueueFull)
+		require.Contains(t, scrape(s.exporter), `messaging_client_sent_messages_total{error_type="queue is full"`)
 	})
 }
