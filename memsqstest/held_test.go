@@ -443,6 +443,47 @@ func TestBackoffShortensOnlyItsOwnLease(t *testing.T) {
 	}
 }
 
+func TestReleaseEndsTheLeasesOfBothDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+		q.Put("a")
+		first, second := receiveOne(t, q), receiveOne(t, q)
+		require.NoError(t, q.ChangeVisibility(t.Context(), second.ReceiptHandle, 0))
+		time.Sleep(time.Minute)
+		require.NoError(t, q.DeleteBatch(t.Context(), []string{first.ReceiptHandle, second.ReceiptHandle}))
+		q.CheckWarnings()
+	})
+}
+
+func TestLateDeleteOfAServersCopyGetsAWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		output := failure(t, func(t testing.TB) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			server, call := serverWith(t, q)
+			server.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			q.Put("a")
+			call("ReceiveMessage")
+			second := handleIn(call("ReceiveMessage"))
+			time.Sleep(45 * time.Second)
+			call("DeleteMessage&ReceiptHandle=" + second)
+			q.CheckWarnings()
+		})
+		require.Contains(t, output, "still being handled 15s after")
+	})
+}
+
+func TestHeartbeatOfAServersCopyGetsAnInjectedError(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	server, call := serverWith(t, q)
+	server.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+	q.Put("a")
+	call("ReceiveMessage")
+	second := handleIn(call("ReceiveMessage"))
+	q.Fail(1, "ChangeMessageVisibility", memsqstest.Code("MessageNotInflight"))
+	require.Contains(t, call("ChangeMessageVisibility&VisibilityTimeout=30&ReceiptHandle="+second), "MessageNotInflight")
+}
+
 func TestBothHandlesShareOneTimeout(t *testing.T) {
 	for name, tt := range map[string]struct {
 		extends, deletes int

@@ -1,6 +1,7 @@
 package memsqstest_test
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -135,6 +136,49 @@ func TestCheckWarningsPasses(t *testing.T) {
 		}
 		q.CheckWarnings()
 	})
+}
+
+func TestHeartbeatOfAGoneMessageEndsItsLease(t *testing.T) {
+	// Each function receives a message, makes it go, and returns its receipt handle.
+	for cause, lose := range map[string]func(*testing.T, *memsqstest.Queue) string{
+		"the retention": func(t *testing.T, q *memsqstest.Queue) string {
+			time.Sleep(50 * time.Second)
+			return receiveOne(t, q).ReceiptHandle
+		},
+		"a copy, during a retry": func(t *testing.T, q *memsqstest.Queue) string {
+			q.Fail(1, "ReceiveMessage", memsqstest.Duplicate)
+			first, second := receiveOne(t, q), receiveOne(t, q)
+			require.NoError(t, q.ChangeVisibility(t.Context(), first.ReceiptHandle, 0))
+			retry := receiveOne(t, q)
+			require.NoError(t, q.Delete(t.Context(), second.ReceiptHandle))
+			return retry.ReceiptHandle
+		},
+	} {
+		for name, tt := range map[string]struct {
+			after   time.Duration
+			failure error
+			isLate  bool
+		}{
+			"on time":       {20 * time.Second, nil, false},
+			"late":          {40 * time.Second, nil, true},
+			"another error": {20 * time.Second, memsqstest.Code("InternalError"), true},
+		} {
+			t.Run(cause+", "+name, inBubble(func(t *testing.T) {
+				r := &recorder{TB: t}
+				defer r.cleanUp()
+				q := memsqstest.NewQueue(r, memsqs.Config{Retention: time.Minute})
+				q.Put("a")
+				handle := lose(t, q)
+				time.Sleep(tt.after)
+				q.Fail(1, "ChangeMessageVisibility", tt.failure)
+				require.ErrorIs(t, q.ChangeVisibility(t.Context(), handle, time.Second), cmp.Or(tt.failure, memsqs.ErrMessageGone))
+				time.Sleep(time.Minute)
+				require.NoError(t, q.Delete(t.Context(), handle))
+				q.CheckWarnings()
+				require.Equal(t, tt.isLate, r.failed, r.output.String())
+			}))
+		}
+	}
 }
 
 // onEndpoint returns a queue called "q" of a new endpoint, and a function that sends it requests.
