@@ -2,34 +2,30 @@ package snshttp
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/memsqs/memsqs/internal/query"
 )
 
-// An errorCode is an SNS error code with its HTTP status. The error messages in this package use
-// the wording of AWS wherever it is known.
-type errorCode struct {
-	code   string
-	status int
-}
+// An errorCode is an SNS error code. The error messages in this package use the wording of AWS
+// wherever it is known.
+type errorCode string
 
-var (
-	batchEntryIDsNotDistinct  = errorCode{"BatchEntryIdsNotDistinct", http.StatusBadRequest}
-	batchRequestTooLong       = errorCode{"BatchRequestTooLong", http.StatusBadRequest}
-	emptyBatchRequest         = errorCode{"EmptyBatchRequest", http.StatusBadRequest}
-	filterPolicyLimitExceeded = errorCode{"FilterPolicyLimitExceeded", http.StatusForbidden}
-	invalidBatchEntryID       = errorCode{"InvalidBatchEntryId", http.StatusBadRequest}
-	invalidParameter          = errorCode{"InvalidParameter", http.StatusBadRequest}
-	notFound                  = errorCode{"NotFound", http.StatusNotFound}
-	parameterValueInvalid     = errorCode{"ParameterValueInvalid", http.StatusBadRequest}
-	resourceNotFound          = errorCode{"ResourceNotFound", http.StatusNotFound}
-	subscriptionLimitExceeded = errorCode{"SubscriptionLimitExceeded", http.StatusForbidden}
-	tagLimitExceeded          = errorCode{"TagLimitExceeded", http.StatusBadRequest}
-	throttling                = errorCode{"Throttling", http.StatusBadRequest} // the SDKs retry after this code
-	tooManyEntries            = errorCode{"TooManyEntriesInBatchRequest", http.StatusBadRequest}
-	topicLimitExceeded        = errorCode{"TopicLimitExceeded", http.StatusForbidden}
-	validationError           = errorCode{"ValidationError", http.StatusBadRequest}
+const (
+	batchEntryIDsNotDistinct  errorCode = "BatchEntryIdsNotDistinct"
+	batchRequestTooLong       errorCode = "BatchRequestTooLong"
+	emptyBatchRequest         errorCode = "EmptyBatchRequest"
+	filterPolicyLimitExceeded errorCode = "FilterPolicyLimitExceeded"
+	invalidBatchEntryID       errorCode = "InvalidBatchEntryId"
+	invalidParameter          errorCode = "InvalidParameter"
+	notFound                  errorCode = "NotFound"
+	parameterValueInvalid     errorCode = "ParameterValueInvalid"
+	resourceNotFound          errorCode = "ResourceNotFound"
+	subscriptionLimitExceeded errorCode = "SubscriptionLimitExceeded"
+	tagLimitExceeded          errorCode = "TagLimitExceeded"
+	throttling                errorCode = "Throttling" // the SDKs retry after this code
+	tooManyEntries            errorCode = "TooManyEntriesInBatchRequest"
+	topicLimitExceeded        errorCode = "TopicLimitExceeded"
+	validationError           errorCode = "ValidationError"
 )
 
 var (
@@ -38,7 +34,7 @@ var (
 )
 
 func (c errorCode) errorf(format string, args ...any) error {
-	return &query.Error{Status: c.status, Code: c.code, Message: fmt.Sprintf(format, args...)}
+	return &query.Error{Status: query.SNSStatus(string(c)), Code: string(c), Message: fmt.Sprintf(format, args...)}
 }
 
 func invalid(format string, args ...any) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/internal/fault"
+	"github.com/memsqs/memsqs/internal/query"
 )
 
 // Fail makes the next n calls of an operation fail, for all clients and queues. Use it in tests:
@@ -127,11 +128,17 @@ func (c *call) injectedError(err error) error {
 	if !ok {
 		return err
 	}
-	kind := errorCodeOf(code)
-	if c.service == "sns" { // SNS does not have the older names of SQS
-		kind = &errorCode{code: code, status: kind.status}
+	kind := *errorCodeOf(code)
+	if c.service == "sns" {
+		kind = errorCode{code: code, status: kind.status} // SNS does not have the older names of SQS
+		if kind.status == http.StatusBadRequest {
+			kind.status = query.SNSStatus(code)
+		}
 	}
-	return &apiError{errorCode: kind, message: message, cause: err}
+	if status, ok := fault.TemporaryStatusV1(err); ok {
+		kind.status = status
+	}
+	return &apiError{errorCode: &kind, message: message, cause: err}
 }
 
 // errorCodeOf returns the SQS error that has the given name in either protocol. It makes one up for

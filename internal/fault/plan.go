@@ -152,10 +152,13 @@ func (p *Plan) Add(r Rule) (stop func(), err error) {
 	case !(r.Share >= 0 && r.Share <= 1):
 		return nil, fmt.Errorf("the share is %v; it must be 0 to 1", r.Share)
 	}
+	if err := checkUnwrap(r.Failure); err != nil {
+		return nil, err
+	}
 	if onlyReceive {
 		r.Operation = "ReceiveMessage"
 	}
-	r.Failure = withMeaning(r.Failure)
+	r.Failure = withMeaning(withText(r.Failure))
 	r.random = make(map[string]*rand.Rand)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 
 	"github.com/memsqs/memsqs"
@@ -24,19 +25,23 @@ type errorV1 interface {
 	OrigErr() error
 }
 
+// defaultMessage is the message of an injected failure that has none.
+const defaultMessage = "The test makes this call fail."
+
 // Describe returns the AWS error code and the message of an injected failure, which may wrap the
 // error that has them. It returns false for a failure of the transport, which has no such code.
 func Describe(failure error) (code, message string, ok bool) {
 	code, message, found := findCode(failure)
+	_, isIncomplete := errors.AsType[incompleteError](failure)
 	switch {
 	case found == nil:
 		return "", "", false
 	case message != "":
 		return code, message, true
-	case failure.Error() != found.Error(): // the test has put its text into a wrapper
+	case !isIncomplete && failure.Error() != orZero(found.Error): // the test has put its text into a wrapper
 		return code, failure.Error(), true
 	}
-	return code, "The test makes this call fail.", true
+	return code, defaultMessage, true
 }
 
 // findCode searches the tree of failure for an error that has an AWS error code. It returns that
@@ -44,13 +49,13 @@ func Describe(failure error) (code, message string, ok bool) {
 func findCode(failure error) (code, message string, found error) {
 	if e, ok := errors.AsType[codedError](failure); ok {
 		if e, ok := e.(interface{ ErrorMessage() string }); ok {
-			message = e.ErrorMessage()
+			message = orZero(e.ErrorMessage)
 		}
-		return e.ErrorCode(), message, e
+		return orZero(e.ErrorCode), message, e
 	}
 	// The SDK v1 has the code RequestError for a failure of its transport. AWS never sends it.
-	if e, ok := errors.AsType[errorV1](failure); ok && e.Code() != "" && e.Code() != "RequestError" {
-		return e.Code(), e.Message(), e
+	if e, ok := errors.AsType[errorV1](failure); ok && orZero(e.Code) != "" && e.Code() != "RequestError" {
+		return e.Code(), orZero(e.Message), e
 	}
 	return "", "", nil
 }
@@ -60,7 +65,7 @@ func findCode(failure error) (code, message string, found error) {
 // error as temporary.
 func withMeaning(failure error) error {
 	code, message, ok := Describe(failure)
-	if !ok || Code(code).isTemporary() {
+	if !ok || isTemporary(failure, Code(code)) {
 		return failure
 	}
 	typed := typedError{error: failure, code: Code(code), meaning: Code(code).Unwrap()}
@@ -74,6 +79,42 @@ func withMeaning(failure error) error {
 		return typedErrorV1{v1, typed}
 	}
 	return typed
+}
+
+// isTemporary reports whether a failure with the given code may pass. As in package awssqs, the HTTP
+// status matters only if the code does not decide.
+func isTemporary(failure error, code Code) bool {
+	if code.isKnown() {
+		return code.isTemporary()
+	}
+	if _, ok := TemporaryStatusV1(failure); ok {
+		return true
+	}
+	var v2 interface{ HTTPStatusCode() int }
+	return errors.As(failure, &v2) && isTemporaryStatus(orZero(v2.HTTPStatusCode))
+}
+
+// TemporaryStatusV1 reports whether failure is an error of the SDK v1 that is temporary although its
+// code is unknown. If so, it returns the HTTP status with which a server can tell that to its client.
+func TemporaryStatusV1(failure error) (status int, ok bool) {
+	code, _, found := findCode(failure)
+	v1, ok := found.(errorV1)
+	if !ok || Code(code).isKnown() {
+		return 0, false
+	}
+	if e, ok := v1.(interface{ StatusCode() int }); ok && isTemporaryStatus(orZero(e.StatusCode)) {
+		return e.StatusCode(), true
+	}
+	// The SDK itself makes up these codes, when it cannot read a response to its end.
+	isCutOff := (code == "SerializationError" || code == "ReadError") && v1.OrigErr() != nil
+	if isCutOff || code == "ResponseTimeout" {
+		return http.StatusInternalServerError, true
+	}
+	return 0, false
+}
+
+func isTemporaryStatus(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 }
 
 // sentinelOfMessage returns the error of package memsqs for a receipt handle that SQS has refused,

@@ -40,6 +40,21 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
+// SNSStatus returns the HTTP status of an error of SNS that the client has caused. The statuses come
+// from the model of SNS in the AWS SDK.
+func SNSStatus(code string) int {
+	switch code {
+	case "AuthorizationError", "FilterPolicyLimitExceeded", "InvalidSecurity", "KMSOptInRequired",
+		"ReplayLimitExceeded", "SubscriptionLimitExceeded", "TopicLimitExceeded":
+		return http.StatusForbidden
+	case "NotFound", "ResourceNotFound":
+		return http.StatusNotFound
+	case "Throttled":
+		return http.StatusTooManyRequests
+	}
+	return http.StatusBadRequest
+}
+
 // FaultType returns "Receiver" if an HTTP status means a server error, and otherwise "Sender".
 func FaultType(status int) string {
 	if status >= http.StatusInternalServerError {

@@ -6,20 +6,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	snstypes "github.com/aws/aws-sdk-go-v2/service/sns/types"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+	"github.com/aws/aws-sdk-go/aws"
 	"github.com/aws/aws-sdk-go/aws/awserr"
 	"github.com/aws/aws-sdk-go/aws/request"
 	snsv1 "github.com/aws/aws-sdk-go/service/sns"
 	sqsv1 "github.com/aws/aws-sdk-go/service/sqs"
+	"github.com/aws/aws-sdk-go/service/sso"
 	"github.com/aws/smithy-go"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
@@ -39,37 +44,99 @@ const (
 	noText  = "The test makes this call fail."
 )
 
-// mockErrors has the code and the text that a program must see for each failure. A failure without
-// a code is one of the transport.
-var mockErrors = []struct {
+const (
+	again   = pubsub.TryAgain
+	denied  = pubsub.Denied
+	invalid = pubsub.BadMessage
+	closed  = pubsub.QueueGone
+)
+
+func responseV1(status int, code string) error {
+	return awserr.NewRequestFailure(awserr.New(code, "oops", nil), status, "id")
+}
+
+func responseV2(status int, code string) error {
+	return &smithyhttp.ResponseError{
+		Response: &smithyhttp.Response{Response: &http.Response{StatusCode: status}},
+		Err:      &smithy.GenericAPIError{Code: code, Message: "oops"},
+	}
+}
+
+// A mockError says what a program must see for a failure. A failure without a code is one of the
+// transport.
+type mockError struct {
 	name       string
 	failure    error
 	code, text string
-}{
-	{"Code", memsqstest.Code("OverLimit"), "OverLimit", noText},
-	{"wrapped Code", fmt.Errorf("too deep: %w", memsqstest.Code("OverLimit")), "OverLimit", "too deep: OverLimit: the test makes this call fail"},
-	{"v2 type", &types.ReceiptHandleIsInvalid{Message: new(gone)}, "ReceiptHandleIsInvalid", gone},
-	{"v2 type without text", &types.KmsAccessDenied{}, "KmsAccessDenied", noText},
-	{"v2 generic", &smithy.GenericAPIError{Code: "InvalidParameterValue", Message: markup}, "InvalidParameterValue", markup},
-	{"v2 temporary", &types.RequestThrottled{Message: new("slow down")}, "RequestThrottled", "slow down"},
-	{"v2 long", &types.OverLimit{Message: new(strings.Repeat("x", 5000))}, "OverLimit", strings.Repeat("x", 5000)},
-	{"v2 in an OperationError", &smithy.OperationError{Err: &types.OverLimit{Message: new("full")}}, "OverLimit", "full"},
-	{"v1 New", awserr.New(sqsv1.ErrCodeQueueDoesNotExist, markup, nil), sqsv1.ErrCodeQueueDoesNotExist, markup},
-	{"v1 RequestFailure", awserr.NewRequestFailure(awserr.New("AccessDenied", "denied", nil), 403, "id"), "AccessDenied", "denied"},
-	{"v1 type", &sqsv1.OverLimit{Message_: new("full")}, sqsv1.ErrCodeOverLimit, "full"},
-	{"v1 temporary", awserr.New("InternalError", "oops", errors.New("cause")), "InternalError", "oops"},
-	{"v1 cancelled", awserr.New(request.CanceledErrorCode, "stopped", context.Canceled), request.CanceledErrorCode, "stopped"},
-	{"v1 wrapped", fmt.Errorf("sending: %w", awserr.New("InvalidParameterValue", expired, nil)), "InvalidParameterValue", expired},
+	status     int            // in the response to an SDK client
+	verdict    pubsub.Verdict // on the error of a queue's method
+}
 
-	{name: "plain", failure: errors.New(markup)},
-	{name: "cancelled", failure: context.Canceled},
-	{name: "wrapped cancelled", failure: fmt.Errorf("shutting down: %w", context.Canceled)},
-	{name: "deadline", failure: context.DeadlineExceeded},
-	{name: "v1 RequestError", failure: awserr.New(request.ErrCodeRequestError, "send request failed", errors.New("reset"))},
+// isIncomplete reports whether the failure's own Error method panics.
+func (e mockError) isIncomplete() bool { return strings.HasPrefix(e.name, "incomplete") }
+
+// wholeText returns the result of Error that a program must see for a failure.
+func (e mockError) wholeText() string {
+	if e.isIncomplete() {
+		return strings.TrimPrefix(e.code+": "+e.text, ": ")
+	}
+	return e.failure.Error()
+}
+
+var mockErrors = []mockError{
+	{"Code", memsqstest.Code("OverLimit"), "OverLimit", noText, 403, again},
+	{"wrapped Code", fmt.Errorf("too deep: %w", memsqstest.Code("OverLimit")), "OverLimit", "too deep: OverLimit: the test makes this call fail", 403, again},
+	{"v2 type", &types.ReceiptHandleIsInvalid{Message: new(gone)}, "ReceiptHandleIsInvalid", gone, 404, invalid},
+	{"v2 type without text", &types.KmsAccessDenied{}, "KmsAccessDenied", noText, 400, denied},
+	{"v2 generic", &smithy.GenericAPIError{Code: "InvalidParameterValue", Message: markup}, "InvalidParameterValue", markup, 400, invalid},
+	{"v2 temporary", &types.RequestThrottled{Message: new("slow down")}, "RequestThrottled", "slow down", 403, again},
+	{"v2 long", &types.OverLimit{Message: new(strings.Repeat("x", 5000))}, "OverLimit", strings.Repeat("x", 5000), 403, again},
+	{"v2 in an OperationError", &smithy.OperationError{Err: &types.OverLimit{Message: new("full")}}, "OverLimit", "full", 403, again},
+	{"v1 New", awserr.New(sqsv1.ErrCodeQueueDoesNotExist, markup, nil), sqsv1.ErrCodeQueueDoesNotExist, markup, 400, closed},
+	{"v1 RequestFailure", awserr.NewRequestFailure(awserr.New("AccessDenied", "denied", nil), 403, "id"), "AccessDenied", "denied", 403, denied},
+	{"v1 type", &sqsv1.OverLimit{Message_: new("full")}, sqsv1.ErrCodeOverLimit, "full", 403, again},
+	{"v1 temporary", awserr.New("InternalError", "oops", errors.New("cause")), "InternalError", "oops", 500, again},
+	{"v1 cancelled", awserr.New(request.CanceledErrorCode, "stopped", context.Canceled), request.CanceledErrorCode, "stopped", 400, denied},
+	{"v1 wrapped", fmt.Errorf("sending: %w", awserr.New("InvalidParameterValue", expired, nil)), "InvalidParameterValue", expired, 400, invalid},
+
+	{"v1 status 403", responseV1(403, "Odd"), "Odd", "oops", 400, denied},
+	{"v1 status 408", responseV1(408, "Odd"), "Odd", "oops", 408, again},
+	{"v1 status 429", responseV1(429, "Odd"), "Odd", "oops", 429, again},
+	{"v1 status 500", responseV1(500, "Odd"), "Odd", "oops", 500, again},
+	{"v1 status, wrapped", fmt.Errorf("sending: %w", responseV1(502, "Odd")), "Odd", "oops", 502, again},
+	{"v1 status, permanent code", responseV1(500, "InvalidParameterValue"), "InvalidParameterValue", "oops", 400, invalid},
+	{"v1 status, temporary code", responseV1(503, "InternalError"), "InternalError", "oops", 500, again},
+	{"v1 cut off", awserr.New(request.ErrCodeSerialization, "oops", io.ErrUnexpectedEOF), "SerializationError", "oops", 500, again},
+	{"v1 unread", awserr.New(request.ErrCodeRead, "oops", io.ErrUnexpectedEOF), "ReadError", "oops", 500, again},
+	{"v1 timeout", awserr.New(request.ErrCodeResponseTimeout, "oops", nil), "ResponseTimeout", "oops", 500, again},
+	{"v1 not cut off", responseV1(413, request.ErrCodeSerialization), "SerializationError", "oops", 400, denied},
+	{"v1 unknown with a cause", awserr.New("Odd", "oops", io.EOF), "Odd", "oops", 400, denied},
+	{"v2 status 403", responseV2(403, "Odd"), "Odd", "oops", 400, denied},
+	{"v2 status 502", responseV2(502, "Odd"), "Odd", "oops", 400, again},
+	{"v2 status, permanent code", responseV2(500, "InvalidParameterValue"), "InvalidParameterValue", "oops", 400, invalid},
+	{"v2 wrapped FaultServer", fmt.Errorf("sending: %w", &smithy.GenericAPIError{Code: "Odd", Message: "oops", Fault: smithy.FaultServer}), "Odd", "oops", 400, denied},
+
+	{"incomplete: v2 nil", (*types.KmsDisabled)(nil), "KmsDisabled", noText, 400, denied},
+	{"incomplete: v2 nil, temporary", (*types.RequestThrottled)(nil), "RequestThrottled", noText, 403, again},
+	{"incomplete: v1 nil", (*sqsv1.KmsDisabled)(nil), "", noText, 0, again}, // even its Code method panics
+	{"incomplete: v1 nil with a fixed code", (*sso.UnauthorizedException)(nil), "UnauthorizedException", noText, 400, denied},
+	{"incomplete: no response", &smithyhttp.ResponseError{Err: &types.KmsDisabled{Message: new("oops")}}, "KmsDisabled", "oops", 400, denied},
+	{"incomplete: no response or code", &smithyhttp.ResponseError{Err: io.EOF}, "", noText, 0, again},
+	{"wrapped nil", fmt.Errorf("sending: %w", (*types.KmsDisabled)(nil)), "KmsDisabled", "sending: <nil>", 400, denied},
+
+	{name: "v1 without a code", failure: awserr.New("", "oops", nil), verdict: again},
+	{name: "plain", failure: errors.New(markup), verdict: again},
+	{name: "cancelled", failure: context.Canceled, verdict: again},
+	{name: "wrapped cancelled", failure: fmt.Errorf("shutting down: %w", context.Canceled), verdict: again},
+	{name: "deadline", failure: context.DeadlineExceeded, verdict: again},
+	{name: "v1 RequestError", failure: awserr.New(request.ErrCodeRequestError, "send request failed", errors.New("reset")), verdict: again},
 }
 
 // A failedEntry is the result of a batch entry that has failed.
-type failedEntry struct{ code, text string }
+type failedEntry struct {
+	code, text  string
+	senderFault bool
+}
 
 func (e failedEntry) Error() string { return e.code + ": " + e.text }
 
@@ -103,7 +170,7 @@ func publishBatchV2(t *testing.T, s site) error {
 		return err
 	}
 	require.Len(t, out.Failed, 1)
-	return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message}
+	return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message, out.Failed[0].SenderFault}
 }
 
 func sendBatchV2(t *testing.T, s site) error {
@@ -113,7 +180,7 @@ func sendBatchV2(t *testing.T, s site) error {
 		return err
 	}
 	require.Len(t, out.Failed, 1)
-	return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message}
+	return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message, out.Failed[0].SenderFault}
 }
 
 var mockCalls = []mockCall{
@@ -150,7 +217,7 @@ var mockCalls = []mockCall{
 		out, err := sqsv1.New(s.sessionV1()).ChangeMessageVisibilityBatch(&sqsv1.ChangeMessageVisibilityBatchInput{QueueUrl: new("orders"), Entries: entries})
 		require.NoError(t, err)
 		require.Len(t, out.Failed, 1)
-		return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message}
+		return failedEntry{*out.Failed[0].Code, *out.Failed[0].Message, *out.Failed[0].SenderFault}
 	}},
 	{"v1 Publish", "Publish", func(t *testing.T, s site) error {
 		_, err := s.snsV1(t).Publish(&snsv1.PublishInput{TopicArn: new(topicARN), Message: new("a")})
@@ -174,6 +241,16 @@ func codeAndText(err error) (code, text string, transport error) {
 		return e.ErrorCode(), e.ErrorMessage(), nil
 	}
 	return "", "", err
+}
+
+// statusOf returns the HTTP status in an error of either SDK.
+func statusOf(t *testing.T, err error) int {
+	if e, ok := err.(awserr.RequestFailure); ok {
+		return e.StatusCode()
+	}
+	var e *smithyhttp.ResponseError
+	require.ErrorAs(t, err, &e)
+	return e.HTTPStatusCode()
 }
 
 // A failedTest makes a queue print its log, and keeps that log.
@@ -225,14 +302,18 @@ func TestInjectedErrorArrivesAsWritten(t *testing.T) {
 						err := c.call(t, s)
 						require.Error(t, err)
 						code, text, transport := codeAndText(err)
-						_, isEntry := err.(failedEntry)
+						entry, isEntry := err.(failedEntry)
 						switch {
 						case want.code != "":
 							require.Equal(t, want.code, code)
 							require.Equal(t, want.text, text)
+							if !isEntry {
+								require.Equal(t, want.status, statusOf(t, err))
+							}
 						case isEntry:
 							require.Contains(t, []string{"ServiceUnavailable", "InternalError"}, code)
-							require.Equal(t, want.failure.Error(), text)
+							require.Equal(t, want.wholeText(), text)
+							require.False(t, entry.senderFault)
 						case place == "endpoint": // the connection breaks
 							require.Error(t, transport)
 						default:
@@ -263,20 +344,49 @@ func TestInjectedErrorMeansTheSameToTheMethods(t *testing.T) {
 			var batch *memsqs.BatchError
 			require.ErrorAs(t, q.ChangeVisibilityBatch(t.Context(), []memsqs.VisibilityChange{{ReceiptHandle: "h"}}), &batch)
 
+			remoteVerdict := tt.verdict
+			if tt.name == "v2 status 502" { // that status does not reach an SDK client
+				remoteVerdict = denied
+			}
+			require.Equal(t, remoteVerdict, pubsub.Description{}.Judge(remote))
 			for _, err := range []error{single, batch.Failed[0]} {
 				require.ErrorIs(t, err, tt.failure)
-				require.EqualError(t, err, tt.failure.Error())
-				require.Equal(t, pubsub.Description{}.Judge(remote), pubsub.Description{}.Judge(err))
+				require.EqualError(t, err, tt.wholeText())
+				require.Equal(t, tt.verdict, pubsub.Description{}.Judge(err))
+				if tt.verdict != again {
+					require.ErrorIs(t, err, memsqstest.Code(tt.code))
+				}
 				for _, sentinel := range sentinels {
 					require.Equal(t, errors.Is(remote, sentinel), errors.Is(err, sentinel), "%v", sentinel)
 				}
-				if _, ok := tt.failure.(awserr.Error); ok {
+				if _, ok := tt.failure.(awserr.Error); ok && !tt.isIncomplete() {
 					require.Implements(t, (*awserr.Error)(nil), err)
 				}
 			}
-			require.NotContains(t, test.end(), " refused ")
+			log := test.end()
+			require.NotContains(t, log, " refused ")
+			require.NotContains(t, log, "PANIC")
 		})
 	}
+}
+
+func TestInjectedCodeCanBeComparedDirectly(t *testing.T) {
+	for _, code := range []string{"AccessDenied", "QueueDoesNotExist", "InternalError"} {
+		t.Run(code, func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Fail(1, "PurgeQueue", memsqstest.Code(code))
+			require.True(t, q.Purge(t.Context()) == memsqstest.Code(code))
+		})
+	}
+}
+
+func TestNilPointerWithoutACode(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	q.Fail(1, "PurgeQueue", (*smithy.GenericAPIError)(nil))
+	require.EqualError(t, q.Purge(t.Context()), noText)
+
+	const refusal = "sqshttp: the failure is a *smithy.OperationError that panics when it is unwrapped; replace its nil pointer with a value"
+	require.PanicsWithValue(t, refusal, func() { sqshttp.NewServer(sqshttp.Options{}).Fail(1, "", (*smithy.OperationError)(nil)) })
 }
 
 func TestInjectedQueueErrorIsNoRefusal(t *testing.T) {
@@ -303,6 +413,48 @@ func TestInjectedErrorOfSNSKeepsItsType(t *testing.T) {
 	var got *snstypes.BatchRequestTooLongException
 	require.ErrorAs(t, publishBatchV2(t, s), &got)
 	require.Equal(t, "too long", got.ErrorMessage())
+}
+
+// The statuses are those of the SDK's model of SNS.
+func TestInjectedErrorOfSNSHasItsStatus(t *testing.T) {
+	s := inProcess(t, nil)
+	for status, codes := range map[int][]string{
+		400: {snsv1.ErrCodeInvalidParameterException, snsv1.ErrCodeKMSThrottlingException},
+		403: {
+			snsv1.ErrCodeAuthorizationErrorException, snsv1.ErrCodeFilterPolicyLimitExceededException, snsv1.ErrCodeInvalidSecurityException,
+			snsv1.ErrCodeKMSOptInRequired, snsv1.ErrCodeReplayLimitExceededException, snsv1.ErrCodeSubscriptionLimitExceededException,
+			snsv1.ErrCodeTopicLimitExceededException,
+		},
+		404: {snsv1.ErrCodeNotFoundException, snsv1.ErrCodeResourceNotFoundException},
+		429: {snsv1.ErrCodeThrottledException},
+	} {
+		for _, code := range codes {
+			t.Run(code, func(t *testing.T) {
+				s.fail(1, "PublishBatch", memsqstest.Code(code))
+				require.Equal(t, status, statusOf(t, publishBatchV2(t, s)))
+				s.fail(1, "SendMessageBatch", memsqstest.Code(code))
+				require.Equal(t, 400, statusOf(t, sendBatchV2(t, s)), "SQS keeps its own status")
+			})
+		}
+	}
+}
+
+func TestSDKv1RetriesATemporaryError(t *testing.T) {
+	for name, failure := range map[string]error{
+		"throttled":  &snstypes.ThrottledException{},
+		"status 500": responseV1(500, "Odd"),
+		"cut off":    awserr.New(request.ErrCodeSerialization, "oops", io.ErrUnexpectedEOF),
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			s := site{q, memsqstest.HTTPClient(t, q), "http://localhost", q.Fail}
+			client := snsv1.New(s.sessionV1(), &aws.Config{MaxRetries: new(1), SleepDelay: func(time.Duration) {}})
+			q.Fail(1, "ListTopics", failure)
+			_, err := client.ListTopics(&snsv1.ListTopicsInput{})
+			require.NoError(t, err)
+			q.CheckWarnings() // the failure has occurred
+		})
+	}
 }
 
 func TestEveryCodeOfTheSDKv1Arrives(t *testing.T) {
