@@ -55,6 +55,10 @@ func TestDashboardWarnsWhileTheDiskRefusesSends(t *testing.T) {
 
 	leaveSpare(s, 4<<20)
 	require.NotContains(t, overview(q), diskWarning)
+
+	send(t, q, "small")
+	leaveSpare(s, 1<<20)
+	require.NotContains(t, overview(q), diskWarning, "no send has failed since there was room")
 }
 
 func TestDashboardReservesAndLogsNothing(t *testing.T) {
@@ -82,7 +86,7 @@ func TestDashboardStopsWarningAfterADrain(t *testing.T) {
 // This is the first visit, at which the dashboard also adds its journal to the queue.
 func TestDashboardAnswersWhileTheFileIsLocked(t *testing.T) {
 	s, q := openOrders(t, newPath(t), Options{})
-	leaveSpare(s, spaceFor(1, 1))
+	leaveSpare(s, 2*spaceFor(1, 1)-1) // room for only one send
 	unlock := lockFile(t, s)
 	sent := make(chan error)
 	go func() { sent <- errorOf(q.Send(context.Background(), memsqs.SendInput{Body: "a"})) }()

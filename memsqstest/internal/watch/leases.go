@@ -95,23 +95,14 @@ func (s *leases) use(receiptHandle string, now time.Time) {
 
 // change records a new visibility timeout.
 func (s *leases) change(receiptHandle string, timeout time.Duration, now time.Time) {
-	if timeout == 0 { // a timeout of zero releases the message
-		s.end(receiptHandle)
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l, ok := s.byHandle[receiptHandle]; ok {
+	if timeout == 0 { // a timeout of zero releases the message, which ends the lease
+		delete(s.byHandle, receiptHandle)
+		delete(s.byHandle, s.twin(receiptHandle))
+	} else if l, ok := s.byHandle[receiptHandle]; ok {
 		s.setEnd(receiptHandle, l, now.Add(timeout))
 	}
-}
-
-// end forgets the leases of both deliveries of a message, so that no later call counts as late.
-func (s *leases) end(receiptHandle string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.byHandle, receiptHandle)
-	delete(s.byHandle, s.twin(receiptHandle))
 }
 
 // setEnd stores l with a new end. A later end also applies to the other delivery of a duplicated
