@@ -28,6 +28,17 @@ func TestCheckWarnings(t *testing.T) {
 			require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
 			return q
 		},
+		`message "b" was still being handled 15s after`: func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Put("b")
+			m := receive(t, q)[0]
+			q.Fail(1, "ChangeMessageVisibility", memsqstest.Code("MessageNotInflight"))
+			require.ErrorIs(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, 10*time.Second), memsqs.ErrMessageGone)
+			require.NoError(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, 10*time.Second))
+			time.Sleep(25 * time.Second)
+			require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
+			return q
+		},
 		`message "a" was handled by two receivers at the same time`: func(t testing.TB) *memsqstest.Queue {
 			q := memsqstest.NewQueue(t, memsqs.Config{})
 			q.Put("a")
