@@ -31,7 +31,7 @@ import (
 //   - A nil failure lets n calls, or n batch entries, succeed before the failures that you add
 //     afterwards apply. Use it to fail only the second call, for example.
 //
-// Fail panics if the operation is unknown.
+// Fail panics if the operation is unknown, or if the failure's Unwrap method panics.
 func (s *Server) Fail(n int, operation string, failure error) (stop func()) {
 	return mustPlan(s.addRule(fault.Rule{Operation: operation, Failure: failure, Count: n, Share: 1}))
 }

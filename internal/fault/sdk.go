@@ -81,8 +81,8 @@ func withMeaning(failure error) error {
 	return typed
 }
 
-// isTemporary reports whether a failure with the given code may pass. As in package awssqs, the HTTP
-// status matters only if the code does not decide.
+// isTemporary reports whether a retry may succeed after a failure with the given code. As in package
+// awssqs, the HTTP status matters only if the code does not decide.
 func isTemporary(failure error, code Code) bool {
 	if code.isKnown() {
 		return code.isTemporary()
