@@ -288,7 +288,14 @@ func TestLateRedriveCatchesUp(t *testing.T) {
 
 func TestLargeRedriveGoesOnInBackground(t *testing.T) {
 	onBothKinds(t, func(t *testing.T, newQ func(memsqs.Config) queue) {
-		from, to := newQ(memsqs.Config{}), newQ(memsqs.Config{})
+		counted := make(chan struct{})
+		holdSecondStep := journalFunc(func(c *memsqs.Change) error {
+			if c.Event == memsqs.EventMoved && c.Message.Body == "1000" {
+				<-counted
+			}
+			return nil
+		})
+		from, to := newQ(memsqs.Config{Journals: []memsqs.Journal{holdSecondStep}}), newQ(memsqs.Config{})
 		for i := range 2500 {
 			send(t, from, fmt.Sprint(i))
 		}
@@ -296,8 +303,11 @@ func TestLargeRedriveGoesOnInBackground(t *testing.T) {
 		start := time.Now()
 		r, err := from.StartRedrive(ctx, to, 0)
 		require.NoError(t, err)
-		require.Equal(t, 1000, r.Moved())
+		synctest.Wait()
+		movedAtOnce := r.Moved()
 		cancel() // has no effect
+		close(counted)
+		require.Equal(t, 1000, movedAtOnce)
 		<-r.Done()
 		require.NoError(t, r.Err())
 		require.Equal(t, 2500, r.Moved())
