@@ -2,6 +2,7 @@ package durable
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -66,9 +67,18 @@ func (w *watchdog) stop() {
 // its synctest bubble has ended. The timer has then ended with the bubble, and stopping it from
 // outside would crash the program.
 func afterFunc(d time.Duration, f func()) (stop func()) {
-	timer := time.AfterFunc(d, f)
+	// The runtime can keep a stopped timer until it would have fired. So stop also drops f, which
+	// refers to the store.
+	var pending atomic.Pointer[func()]
+	pending.Store(&f)
+	timer := time.AfterFunc(d, func() {
+		if f := pending.Load(); f != nil {
+			(*f)()
+		}
+	})
 	setInBubble := inBubble()
 	return func() {
+		pending.Store(nil)
 		if !setInBubble || inBubble() {
 			timer.Stop()
 		}
