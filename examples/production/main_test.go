@@ -1,0 +1,224 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// TestMain lets the test binary act as the service, so that tests can start and kill it.
+func TestMain(m *testing.M) {
+	if os.Getenv("RUN_AS_MAILER") != "" {
+		main()
+		return
+	}
+	m.Run()
+}
+
+// A process is a run of the service.
+type process struct {
+	*exec.Cmd
+	t             *testing.T
+	log           *logBuffer
+	public, admin string // the addresses of the servers
+}
+
+// newProcess prepares the service to run in dir, on free ports.
+func newProcess(t *testing.T, dir, password string, args ...string) *process {
+	binary, err := os.Executable()
+	require.NoError(t, err)
+	args = append([]string{"-addr", "127.0.0.1:0", "-admin", "127.0.0.1:0"}, args...)
+	p := &process{Cmd: exec.CommandContext(t.Context(), binary, args...), t: t, log: new(logBuffer)}
+	p.Dir = dir
+	p.Env = append(os.Environ(), "RUN_AS_MAILER=1", "DASHBOARD_PASSWORD="+password)
+	p.Stderr = p.log
+	return p
+}
+
+// start starts the service, and waits until it is ready. The end of the test kills it.
+func start(t *testing.T, dir, password string) *process {
+	p := newProcess(t, dir, password)
+	require.NoError(t, p.Start())
+	t.Cleanup(func() { p.Wait() })
+	p.waitForLog("the dashboard")
+	addresses := regexp.MustCompile(`(?s)http://(\S+)/welcome.*http://(\S+)/readyz`).FindStringSubmatch(p.log.String())
+	p.public = addresses[1]
+	p.admin = addresses[2]
+	p.waitForPage(p.admin+"/readyz", "^200")
+	return p
+}
+
+func (p *process) waitForLog(text string) {
+	require.EventuallyWithT(p.t, func(t *assert.CollectT) {
+		assert.Contains(t, p.log.String(), text)
+	}, time.Minute, time.Millisecond)
+}
+
+func (p *process) waitForPage(address, pattern string) {
+	require.EventuallyWithT(p.t, func(t *assert.CollectT) {
+		assert.Regexp(t, pattern, get(address))
+	}, time.Minute, time.Millisecond)
+}
+
+func (p *process) signUp(to string) string {
+	return textOf(http.PostForm("http://"+p.public+"/welcome", url.Values{"to": {to}}))
+}
+
+func get(address string) string { return textOf(http.Get("http://" + address)) }
+
+// textOf returns the status and the body of a response, or the error.
+func textOf(response *http.Response, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	return fmt.Sprintf("%d %s", response.StatusCode, body)
+}
+
+func TestServiceAtWork(t *testing.T) {
+	t.Parallel()
+	p := start(t, t.TempDir(), "secret")
+	require.Regexp(t, "^200", p.signUp("you@example.com"))
+	require.Regexp(t, "^200", p.signUp("nobody"))
+	require.Regexp(t, "^400", p.signUp(""))
+	require.Regexp(t, "^400", p.signUp(strings.Repeat("x", maxRequest)))
+	p.waitForLog(`to "you@example.com"`)
+	p.waitForLog("made the backup " + filepath.Join("mailer-backups", "mailer-"))
+	p.waitForPage("anyone:secret@"+p.admin+"/queues/", "1 dead letter")
+	p.waitForPage(p.admin+"/metrics", `messaging_client_sent_messages_total{.*"jobs".*} 2\n`)
+	p.waitForPage(p.admin+"/metrics", `memsqs_consumer_dead_lettered_total{.*"jobs".*} 1\n`)
+	p.waitForPage(p.admin+"/metrics", `memsqs_queue_messages{.*"visible".*"jobs-dead".*} 1\n`)
+	require.Regexp(t, "^200", get(p.admin+"/livez"))
+	require.Regexp(t, "^401", get(p.admin+"/queues/"))
+	require.Regexp(t, "^404", get(p.admin+"/welcome"))
+	for _, path := range []string{"/readyz", "/livez", "/metrics", "/queues/"} {
+		require.Regexp(t, "^404", get(p.public+path), path)
+	}
+}
+
+func TestDashboardIsOffWithoutAPassword(t *testing.T) {
+	t.Parallel()
+	p := start(t, t.TempDir(), "")
+	require.Contains(t, p.log.String(), "DASHBOARD_PASSWORD")
+	require.Regexp(t, "^404", get("anyone:@"+p.admin+"/queues/"))
+}
+
+func TestBadStartEndsWithAClearError(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	running := start(t, dir, "")
+	file := filepath.Join("mailer-data", "queues.db")
+	for name, tt := range map[string]struct {
+		args []string
+		want string
+	}{
+		"a file in use":        {nil, "queues.db: the file is in use"},
+		"a taken port":         {[]string{"-addr", running.public}, "-addr: listen tcp " + running.public},
+		"a taken admin port":   {[]string{"-admin", running.admin}, "-admin: listen tcp " + running.admin},
+		"an empty address":     {[]string{"-admin", ""}, "-admin is empty"},
+		"a file for -data":     {[]string{"-data", file}, "-data: mkdir"},
+		"a file for -backups":  {[]string{"-backups", file}, "-backups: mkdir"},
+		"no time for a backup": {[]string{"-backup-every", "0"}, "-backup-every is 0s"},
+		"an argument":          {[]string{"serve"}, `"serve" is not a flag`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProcess(t, dir, "", tt.args...)
+			require.Error(t, p.Run())
+			require.Contains(t, p.log.String(), tt.want)
+		})
+	}
+}
+
+func TestKillLosesNoAcceptedJob(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	first := start(t, dir, "")
+	accepted := make(chan string)
+	var clients sync.WaitGroup
+	for client := range 8 {
+		clients.Go(func() {
+			for i := 0; ; i++ {
+				to := fmt.Sprintf("%d-%d@example.com", client, i)
+				if !strings.HasPrefix(first.signUp(to), "200") {
+					return
+				}
+				accepted <- to
+			}
+		})
+	}
+	go func() {
+		clients.Wait()
+		close(accepted)
+	}()
+	var recipients []string
+	for to := range accepted {
+		recipients = append(recipients, to)
+		if len(recipients) == 100 {
+			first.Process.Kill()
+		}
+	}
+	require.GreaterOrEqual(t, len(recipients), 100, first.log.String())
+	first.Wait()
+
+	second := start(t, dir, "")
+	for _, to := range recipients {
+		if quoted := fmt.Sprintf("%q", to); !strings.Contains(first.log.String(), quoted) {
+			second.waitForLog(quoted)
+		}
+	}
+}
+
+func TestSIGTERMEndsTheServiceEvenIfAClientHangs(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGTERM")
+	}
+	t.Parallel()
+	dir := t.TempDir()
+	p := start(t, dir, "")
+	// begin sends the header of a request, and waits until the handler asks for the body.
+	begin := func(body string) net.Conn {
+		conn, err := net.Dial("tcp", p.public)
+		require.NoError(t, err)
+		t.Cleanup(func() { conn.Close() })
+		fmt.Fprintf(conn, "POST /welcome HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n"+
+			"Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %d\r\n\r\n", len(body))
+		require.Regexp(t, "^100", textOf(http.ReadResponse(bufio.NewReader(conn), nil)))
+		return conn
+	}
+	const form = "to=you@example.com"
+	slow := begin(form)
+	begin(form) // never sends its body
+
+	signalled := time.Now()
+	require.NoError(t, p.Process.Signal(syscall.SIGTERM))
+	readiness := "200"
+	for strings.HasPrefix(readiness, "200") {
+		require.Less(t, time.Since(signalled), time.Minute, "the service is still ready")
+		readiness = get(p.admin + "/readyz")
+	}
+	fmt.Fprint(slow, form)
+	answer := textOf(http.ReadResponse(bufio.NewReader(slow), nil))
+	if time.Since(signalled) < requestGrace { // A busy machine can be too slow for that.
+		require.Regexp(t, "^503", readiness)
+		require.Regexp(t, "^200", answer)
+	}
+	require.NoError(t, p.Wait(), p.log.String())
+	require.NoFileExists(t, filepath.Join(dir, "mailer-data", "queues.db-wal"), "the store is closed")
+}

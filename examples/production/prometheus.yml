@@ -1,0 +1,13 @@
+# Scrapes the service, and evaluates its alerting rules. To be notified of the alerts, add your Alertmanager:
+# https://prometheus.io/docs/prometheus/latest/configuration/configuration/#alertmanager_config
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: mailer # The rule ServiceIsDown has this name too.
+    static_configs:
+      - targets: ["localhost:8081"] # The address of -admin.
