@@ -307,3 +307,18 @@ func TestConsumerOnFullVolume(t *testing.T) {
 		})
 	})
 }
+
+// docs/monitoring.md advises an alert at 40% of the volume. A small volume is the worst case, because
+// the reserve takes a quarter of it.
+func TestSendsAreRefusedOnlyAfterTheAlertForTheDisk(t *testing.T) {
+	for _, size := range []int{50, 350, 1000, 50_000} {
+		t.Run(fmt.Sprint(size, " bytes"), func(t *testing.T) {
+			onVolume(t, 16, func(path string) {
+				s, q := openOrders(t, path, Options{})
+				fillUp(t, q, size)
+				total, free := diskSpace(s.db.files.db.File)
+				require.Greater(t, 100*(total-free)/total, int64(40), "percent of the volume in use")
+			})
+		})
+	}
+}

@@ -2,6 +2,8 @@ package telemetry
 
 import (
 	"errors"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +16,7 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-// The documented rules fire for each queue that has a problem, and for no other queue.
+// The alerting rules fire for each queue that has a problem, and for no other queue.
 func TestAlerts(t *testing.T) {
 	needPromtool(t)
 	command, program := newRecording(), newRecording()
@@ -80,7 +82,8 @@ func TestAlerts(t *testing.T) {
 		"DeadLettersWait early-dead", "DeadLettersWait orders-dead.fifo", "DeadLettersWait mail_dlq", "DeadLettersWait sms-dead.fifo",
 	}
 	fired := slices.Concat(lasting, []string{
-		"NewDeadLetters orders.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo", "NewDeadLetters moved-early",
+		"NewDeadLetters orders.fifo", "NewDeadLetters orders-dead.fifo", "NewDeadLetters mail_dlq", "NewDeadLetters sms-dead.fifo",
+		"NewDeadLetters moved-early",
 		"MessagesExpired expiring", "MessagesExpired expired-early",
 	})
 	check := func(t *testing.T, r *recording, fired, lasting []string) {
@@ -93,8 +96,26 @@ func TestAlerts(t *testing.T) {
 		own := []string{"OutboxIsStuck not-running", "OutboxIsStuck", "OutboxHasRefusedRows small", "SendsFail unreachable"}
 		fired := slices.Concat(fired, own, []string{"NewDeadLetters mail", "NewDeadLetters sms.fifo", "QueueIsFull full"})
 		check(t, program, fired, slices.Concat(lasting, own))
-		for _, rule := range submatches(`alert: (\w+)`, manual(t)) {
-			require.Contains(t, strings.Join(fired, " "), rule, "the rule has no test")
+		tested := append(fired, "ServiceIsDown") // by TestIncidents
+		for _, rule := range submatches(`alert: (\w+)`, alertingRules(t)) {
+			require.Contains(t, strings.Join(tested, " "), rule, "the rule has no test")
 		}
 	})
+}
+
+func TestManualListsAllAlerts(t *testing.T) {
+	rules := submatches(`alert: (\w+)`, alertingRules(t))
+	require.NotEmpty(t, rules)
+	require.Equal(t, rules, submatches("(?m)^[|] `([A-Z]\\w+)`", manual(t)))
+}
+
+func TestPrometheusLoadsTheFilesOfTheExample(t *testing.T) {
+	needPromtool(t)
+	output, err := exec.Command("promtool", "check", "config", example+"prometheus.yml").CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Contains(t, string(output), "alerts.yml")
+
+	config, err := os.ReadFile(example + "prometheus.yml")
+	require.NoError(t, err)
+	require.Equal(t, submatches(`job_name: (\w+)`, string(config)), submatches(`expr: up{job="(\w+)"}`, alertingRules(t)))
 }

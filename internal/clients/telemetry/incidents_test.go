@@ -110,10 +110,12 @@ func (s *target) deleteDeadLetters() { require.NoError(s.t, s.dead.Purge(s.t.Con
 func TestIncidents(t *testing.T) {
 	needPromtool(t)
 	const (
+		down      = "ServiceIsDown"
 		full      = "QueueIsFull jobs"
 		sendsFail = "SendsFail jobs"
 		expired   = "MessagesExpired jobs"
 		newDead   = "NewDeadLetters jobs"
+		deadGrew  = "NewDeadLetters jobs-dead"
 		deadWait  = "DeadLettersWait jobs-dead"
 	)
 	for name, incident := range map[string]func(*target){
@@ -162,8 +164,30 @@ func TestIncidents(t *testing.T) {
 		"a dead letter just before a restart": func(s *target) {
 			s.makeDeadLetter()
 			s.restart("a")
-			s.pass(2, deadWait)
+			s.pass(2, deadGrew, deadWait)
 			s.deleteDeadLetters()
+			s.pass(15)
+		},
+		"a second job kills the process": func(s *target) {
+			s.restart("a")
+			s.makeDeadLetter()
+			s.pass(10, newDead, deadGrew, deadWait)
+			s.pass(30, deadWait)
+			s.restart("a")
+			s.makeDeadLetter() // the counter reads 1 again
+			s.pass(1, deadGrew, deadWait)
+		},
+		"somebody reads the dead letters": func(s *target) {
+			s.makeDeadLetter()
+			s.pass(10, newDead, deadGrew, deadWait)
+			_, err := s.dead.Receive(s.t.Context(), memsqs.ReceiveInput{VisibilityTimeout: new(3 * time.Minute)})
+			require.NoError(s.t, err)
+			s.pass(20, deadWait)
+		},
+		"the process stays down": func(s *target) {
+			s.passUnseen(5)
+			s.passUnseen(1, down)
+			s.restart("a")
 			s.pass(15)
 		},
 		"losses just after a deploy": func(s *target) {
@@ -174,7 +198,7 @@ func TestIncidents(t *testing.T) {
 		},
 		"a deploy while dead letters wait": func(s *target) {
 			s.makeDeadLetter()
-			s.pass(10, newDead, deadWait)
+			s.pass(10, newDead, deadGrew, deadWait)
 			s.passUnseen(2, deadWait)
 			s.restart("b")
 			for range 10 {
@@ -184,7 +208,7 @@ func TestIncidents(t *testing.T) {
 		"losses during a gap": func(s *target) {
 			s.makeDeadLetter()
 			s.letJobExpire()
-			s.passUnseen(30)
+			s.passUnseen(30, down)
 			s.pass(1, newDead, expired)
 		},
 		"a failed scrape and deploys after an incident": func(s *target) {
@@ -192,7 +216,7 @@ func TestIncidents(t *testing.T) {
 			s.cancelSends(20)
 			s.makeDeadLetter()
 			s.letJobExpire()
-			s.pass(10, full, sendsFail, newDead, deadWait, expired)
+			s.pass(10, full, sendsFail, newDead, deadGrew, deadWait, expired)
 			s.deleteDeadLetters()
 			s.pass(15)
 			s.passUnseen(1)
@@ -206,10 +230,10 @@ func TestIncidents(t *testing.T) {
 			s.cancelSends(20)
 			s.makeDeadLetter()
 			s.letJobExpire()
-			s.pass(10, sendsFail, newDead, deadWait, expired)
+			s.pass(10, sendsFail, newDead, deadGrew, deadWait, expired)
 			s.deleteDeadLetters()
 			s.pass(15)
-			s.passUnseen(55)
+			s.passUnseen(55, down)
 			s.pass(25)
 		},
 	} {

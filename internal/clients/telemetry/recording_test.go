@@ -19,6 +19,14 @@ func needPromtool(t *testing.T) {
 	}
 }
 
+const example = "../../../examples/production/"
+
+func alertingRules(t *testing.T) string {
+	text, err := os.ReadFile(example + "alerts.yml")
+	require.NoError(t, err)
+	return string(text)
+}
+
 // A recording has one scrape for each minute, and the alerts that a test expects of those scrapes.
 type recording struct {
 	minutes  int
@@ -34,7 +42,11 @@ func (r *recording) add(metrics string) {
 	for series, values := range r.samples {
 		r.samples[series] = append(values, "stale")
 	}
-	for _, line := range submatches(`(?m)^((?:memsqs_|messaging_client_sent_).*)`, metrics) {
+	up := `up{job="mailer"} 1`
+	if metrics == "" {
+		up = `up{job="mailer"} 0`
+	}
+	for _, line := range append(submatches(`(?m)^((?:memsqs_|messaging_client_sent_).*)`, metrics), up) {
 		i := strings.LastIndexByte(line, ' ')
 		series := line[:i]
 		if r.samples[series] == nil {
@@ -65,7 +77,7 @@ func (r *recording) expect(query string, alerts ...string) {
 	}
 }
 
-// check lets promtool evaluate the documented rules, and compare their alerts with the expected ones.
+// check lets promtool evaluate the alerting rules, and compare their alerts with the expected ones.
 func (r *recording) check(t *testing.T) {
 	var test strings.Builder
 	test.WriteString("rule_files: [rules.yml]\ntests:\n- interval: 1m\n  input_series:\n")
@@ -73,12 +85,10 @@ func (r *recording) check(t *testing.T) {
 		fmt.Fprintf(&test, "  - {series: %q, values: %q}\n", series, strings.Join(values, " "))
 	}
 	test.WriteString("  promql_expr_test:\n" + r.expected.String())
-	rules := submatches("(?s)```yaml\n(.*?)```", manual(t))
-	require.Len(t, rules, 1)
 
 	promtool := exec.Command("promtool", "test", "rules", "test.yml")
 	promtool.Dir = t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "rules.yml"), []byte(rules[0]), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "rules.yml"), []byte(alertingRules(t)), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(promtool.Dir, "test.yml"), []byte(test.String()), 0o600))
 	output, err := promtool.CombinedOutput()
 	require.NoError(t, err, "%s", output)
