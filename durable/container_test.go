@@ -70,7 +70,8 @@ func TestFIFOTrafficNeedsNoTemporaryFile(t *testing.T) {
 	})
 }
 
-// An older release stopped in the clean-up after a purge, and did so again after each restart.
+// The pragma makes the clean-up after a purge fail for lack of a temporary file. The next start must
+// finish that clean-up, or the store would fail again after each restart.
 func TestFileThatWasStuckWithoutTemporaryFilesWorks(t *testing.T) {
 	withoutTemporaryFiles(t, func(path string) {
 		s, q := openOrders(t, path, Options{noSync: true})

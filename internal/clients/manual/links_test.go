@@ -18,6 +18,7 @@ var (
 
 	codePattern    = regexp.MustCompile("(?s)```.*?```")
 	linkPattern    = regexp.MustCompile(`\]\(([^):\s]+)\)`) // a link without a scheme
+	ownURLPattern  = regexp.MustCompile(`https://github.com/memsqs/memsqs/blob/main/([^)\s]+)`)
 	headingPattern = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	idPattern      = regexp.MustCompile(`<a id="(.*?)"`)
 	punctuation    = regexp.MustCompile(`[^\w -]`)
@@ -44,12 +45,18 @@ func anchors(text string) (all []string) {
 
 func TestLinksAndAnchorsExist(t *testing.T) {
 	known := make(map[string][]string) // the anchors of each page
-	for _, pattern := range []string{"*.md", "*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "examples/*/*.md"} {
 		pages, err := fs.Glob(repository, pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, pages)
 		for _, page := range pages {
 			known[page] = anchors(prose(t, page))
+		}
+	}
+	check := func(page, target, anchor string) {
+		_, err := fs.Stat(repository, target)
+		if assert.NoError(t, err, page) && anchor != "" {
+			assert.Contains(t, known[target], anchor, "%s links to %s", page, target)
 		}
 	}
 	for page := range known {
@@ -59,10 +66,12 @@ func TestLinksAndAnchorsExist(t *testing.T) {
 			if file != "" {
 				target = path.Join(path.Dir(page), file)
 			}
-			_, err := fs.Stat(repository, target)
-			if assert.NoError(t, err, page) && anchor != "" {
-				assert.Contains(t, known[target], anchor, "%s links to %s", page, link[1])
-			}
+			check(page, target, anchor)
+		}
+		// A page that users copy out of the repository needs whole URLs.
+		for _, link := range ownURLPattern.FindAllStringSubmatch(prose(t, page), -1) {
+			target, anchor, _ := strings.Cut(link[1], "#")
+			check(page, target, anchor)
 		}
 	}
 }

@@ -76,6 +76,29 @@ func (s firstService) fail() string {
 	return string(out)
 }
 
+// start starts a program that prints its address, and returns its URL.
+func (s firstService) start() string {
+	cmd := s.command()
+	cmd.Stderr = s.t.Output()
+	stdout, err := cmd.StdoutPipe()
+	require.NoError(s.t, err)
+	require.NoError(s.t, cmd.Start())
+	s.t.Cleanup(func() { cmd.Wait() }) // the end of the test's context kills it
+	var address string
+	_, err = fmt.Fscan(stdout, &address)
+	require.NoError(s.t, err)
+	return "http://" + address
+}
+
+func get(t require.TestingT, url string) string {
+	answer, err := http.Get(url)
+	require.NoError(t, err)
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	require.NoError(t, err)
+	return string(body)
+}
+
 // withQueues opens the program's queues while it is not running. It returns the log of the store.
 func (s firstService) withQueues(use func(jobs, dead *memsqs.Queue)) string {
 	var log strings.Builder
@@ -144,39 +167,43 @@ func TestFirstServiceWithTheLinesForMonitoring(t *testing.T) {
 	for _, comment := range regexp.MustCompile(`// (.*)`).FindAllStringSubmatch(provider, -1) {
 		imports += fmt.Sprintf("; %q", comment[1])
 	}
-	cmd := buildFirstService(t, map[string]string{
+	url := buildFirstService(t, map[string]string{
 		"import (": imports,
 		`http.Handle("POST /welcome", welcome(jobs))`:                                  provider + telemetry,
 		`http.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{jobs, dead}})`: dashboard,
 
 		itsAddress:               "127.0.0.1:0",
 		"defer listener.Close()": "fmt.Println(listener.Addr())",
-	}).command()
-	cmd.Stderr = t.Output()
-	stdout, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { cmd.Wait() }) // the end of the test's context kills it
-	var address string
-	_, err = fmt.Fscan(stdout, &address)
-	require.NoError(t, err)
+	}).start()
 
-	answer, err := http.Post("http://"+address+"/welcome?to=nobody", "", nil)
+	answer, err := http.Post(url+"/welcome?to=nobody", "", nil)
 	require.NoError(t, err)
 	answer.Body.Close()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		get := func(path string) string {
-			answer, err := http.Get("http://" + address + path)
-			require.NoError(t, err)
-			defer answer.Body.Close()
-			body, err := io.ReadAll(answer.Body)
-			require.NoError(t, err)
-			return string(body)
-		}
-		assert.Contains(t, get("/queues/"), "1 dead letter")
-		metrics := get("/metrics")
+		assert.Contains(t, get(t, url+"/queues/"), "1 dead letter")
+		metrics := get(t, url+"/metrics")
 		for _, name := range []string{"messaging_client_sent_messages", "memsqs_consumer_dead_lettered", "memsqs_queue_dead_lettered"} {
 			assert.Regexp(t, name+`_total{.*"jobs".*} 1\n`, metrics)
 		}
 	}, time.Minute, 10*time.Millisecond)
+}
+
+// The lines of docs/amazon-sqs.md compile in the first service, with the lines for monitoring.
+func TestFirstServiceWithAChoiceOfQueue(t *testing.T) {
+	const opens = `store, err := durable.Open("queues.db", durable.Options{})`
+	telemetry, _, _ := strings.Cut(codeBlock(t, "monitoring.md", "var telemetry"), "queues :=")
+	s := buildFirstService(t, map[string]string{
+		"import (": `import ("github.com/memsqs/memsqs/otelmemsqs"; "github.com/memsqs/memsqs/awssqs"
+			"github.com/aws/aws-sdk-go-v2/config"; "github.com/aws/aws-sdk-go-v2/service/sqs"`,
+		"func main() {": codeBlock(t, "amazon-sqs.md", "func chooseQueue") + "func main() {",
+		"defer store.Close()\n\tjobs, dead, err := openQueues(store.Queue)": "defer done()",
+		opens: `jobs, dead, done, err := chooseQueue(ctx, "queues.db")`,
+
+		`http.Handle("POST /welcome", welcome(jobs))`:                                  telemetry,
+		`http.Handle("/queues/", page.Handler{Queues: []memsqs.AnyQueue{jobs, dead}})`: codeBlock(t, "amazon-sqs.md", "if jobs, ok"),
+
+		itsAddress:               "127.0.0.1:0",
+		"defer listener.Close()": "fmt.Println(listener.Addr())",
+	})
+	require.Contains(t, get(t, s.start()+"/queues/"), "jobs-dead")
 }

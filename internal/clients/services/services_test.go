@@ -46,7 +46,7 @@ func TestGuidesHaveThisCode(t *testing.T) {
 	for _, guide := range []struct{ page, pattern string }{
 		{"services.md", "```go\n((?:func|for _|deadMails).*?)```"},
 		{"services.md", "```go\npackage main\n.*?\n\\)\n\n(.*?)\nfunc run"}, // program_test.go runs the rest
-		{"amazon-sqs.md", "```go\n(.*?)```"},
+		{"amazon-sqs.md", "```go\n((?:func|type) .*?)```"},                  // program_test.go runs the rest
 		{"lambda.md", "```go\n(.*?)```"},
 		{"monitoring.md", "```go\n((?:func|stats,) .*?)```"}, // program_test.go runs the rest
 		{"outbox.md", "```go\n((?:func|const|db,|box,|later|inTime,) .*?)```"},
