@@ -162,8 +162,22 @@ func (s *Store) countUptime(q *queue, k *keeper, passed time.Duration) (deleted 
 		}
 		deleted += inBatch
 	}
-	k.clock.AfterFunc(uptimeStep, func() { s.logKeptDeleted(q.name, s.countUptime(q, k, uptimeStep)) })
+	s.countUptimeLater(q, k)
 	return deleted
+}
+
+// countUptimeLater sets the timer for the next call of countUptime. The timer has only weak pointers,
+// so that it does not keep a closed store or its messages in memory.
+func (s *Store) countUptimeLater(q *queue, k *keeper) {
+	store := weak.Make(s)
+	queue := weak.Make(q)
+	keeper := weak.Make(k)
+	k.clock.AfterFunc(uptimeStep, func() {
+		s, q, k := store.Value(), queue.Value(), keeper.Value()
+		if s != nil && q != nil && k != nil {
+			s.logKeptDeleted(q.name, s.countUptime(q, k, uptimeStep))
+		}
+	})
 }
 
 // stopKeeping detaches the keeper of q. If q still has kept messages, stopKeeping first updates the

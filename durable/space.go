@@ -161,17 +161,16 @@ func (s *Store) tidyLater() {
 	s.untidy = d.sparse || d.shrinking
 	s.stepRows = d.volume.room().stepRows()
 	needed := s.untidy || d.largeWAL || d.blockedAt != 0
-	if !needed || s.tidyTimer || s.closed || s.failure != nil {
+	if !needed || s.stopTidy != nil || s.closed || s.failure != nil {
 		return
 	}
 	wait := tidyAfter
 	if d.shrinking {
 		wait = max(tidyPause, 3*d.lastStep)
 	}
-	s.tidyTimer = true
-	time.AfterFunc(wait, func() {
+	s.stopTidy = afterFunc(wait, func() {
 		if s.lockOpen() == nil {
-			s.tidyTimer = false
+			s.stopTidy = nil
 			s.next.tidy = true
 			s.mu.Unlock()
 			s.flush()

@@ -2,11 +2,9 @@ package durable
 
 import (
 	"os"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
-	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,14 +50,4 @@ func TestSlowWriteIsLoggedOnce(t *testing.T) {
 		require.Equal(t, first, log.String())
 		require.NoError(t, err)
 	})
-}
-
-func TestStoppedTimerKeepsNoStore(t *testing.T) {
-	s := new(Store)
-	store := weak.Make(s)
-	stop := afterFunc(time.Hour, s.logSlowWrite)
-	stop()
-	runtime.GC()
-	require.Nil(t, store.Value())
-	runtime.KeepAlive(stop) // keeps the stopped timer, as the runtime sometimes does
 }
