@@ -312,3 +312,21 @@ func TestFailedSyncOfClosedQueueIsReported(t *testing.T) {
 	_, err := s.queue.Send(t.Context(), memsqs.SendInput{Body: "a"})
 	require.EqualError(t, err, "no space left")
 }
+
+// A failingStore is a durable journal whose Sync returns an error once the test has set one.
+type failingStore struct{ failure error }
+
+func (*failingStore) Write(*memsqs.Change) error { return nil }
+func (s *failingStore) Sync() error              { return s.failure }
+
+// As with other calls, the failure of the store wins over ErrClosed.
+func TestConfigureSyncsIfTheQueueClosesMeanwhile(t *testing.T) {
+	store := new(failingStore)
+	q := newQueue(t, memsqs.Config{Journals: []memsqs.Journal{store}})
+	failure := errors.New("the disk is gone")
+	err := q.Configure(func(*memsqs.Config) {
+		q.Close()
+		store.failure = failure
+	})
+	require.ErrorIs(t, err, failure)
+}

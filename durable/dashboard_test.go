@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -113,5 +114,26 @@ func TestDashboardAnswersAfterTheStoreHasEnded(t *testing.T) {
 		leaveSpare(s, 0)
 		s.fail(errors.New("bad sector"))
 		require.Eventually(t, func() bool { return strings.Contains(overview(q), "bad sector") }, time.Minute, time.Millisecond)
+	})
+}
+
+// A slowSyncer is a store of the user's own.
+type slowSyncer struct{}
+
+func (slowSyncer) Write(*memsqs.Change) error { return nil }
+
+func (slowSyncer) Sync() error {
+	time.Sleep(time.Minute)
+	return nil
+}
+
+func TestFirstVisitWaitsForASecondSyncer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The wrapper's type belongs to no package, so the dashboard does not take it for the store's.
+		second := struct{ slowSyncer }{}
+		q := openIn(t, openStore(t, newPath(t), Options{}), memsqs.Config{Name: "orders", Journals: []memsqs.Journal{second}})
+		start := time.Now()
+		require.Contains(t, overview(q), "Nothing is stuck")
+		require.Equal(t, time.Minute, time.Since(start))
 	})
 }

@@ -1,6 +1,8 @@
 package page
 
 import (
+	"context"
+	"errors"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -107,4 +109,61 @@ func TestRecordWithin(t *testing.T) {
 		}
 		require.InDelta(t, 70, total, 30)
 	}
+}
+
+// A syncer is a store of the user's own. It has the methods by which other packages find durable's.
+type syncer struct{ sync func() }
+
+func (*syncer) Write(*memsqs.Change) error  { return nil }
+func (*syncer) Flush(context.Context) error { return nil }
+func (*syncer) DiskIsFull() bool            { return false }
+
+func (s *syncer) Sync() error {
+	s.sync()
+	return nil
+}
+
+func dashboardWithSyncer(t *testing.T, sync func()) Handler {
+	q := newQueue(t, memsqs.Config{Journals: []memsqs.Journal{&syncer{sync}}})
+	return Handler{Queues: []memsqs.AnyQueue{q}}
+}
+
+// A sync that outlived the visit would deadlock the bubble at its end.
+func TestFirstVisitWaitsForASyncerOfTheUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := dashboardWithSyncer(t, func() { time.Sleep(time.Minute) })
+		start := time.Now()
+		require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
+		require.Equal(t, time.Minute, time.Since(start))
+	})
+}
+
+func TestPanicOfASyncerEndsOnlyTheRequest(t *testing.T) {
+	h := dashboardWithSyncer(t, func() { panic("a bug in the store") })
+	require.PanicsWithValue(t, "a bug in the store", func() { serve(h, "", nil) })
+	require.Contains(t, read(t, h, "", nil), "Nothing is stuck")
+}
+
+// A configurer is a wrapper with its own Configure.
+type configurer struct {
+	*memsqs.Queue
+	configure func(change func(*memsqs.Config)) error
+}
+
+func (c configurer) Configure(change func(*memsqs.Config)) error { return c.configure(change) }
+
+func TestTwoFirstVisitsAddOneRecorder(t *testing.T) {
+	q := newQueue(t, memsqs.Config{})
+	Record(configurer{q, func(change func(*memsqs.Config)) error {
+		Record(q) // the other visit
+		return q.Configure(change)
+	}})
+	require.Len(t, q.Config().Journals, 1)
+}
+
+func TestDashboardUsesTheConfigureOfAWrapper(t *testing.T) {
+	q := newQueue(t, memsqs.Config{Name: "orders"})
+	frozen := &configurer{q, func(func(*memsqs.Config)) error { return errors.New("read only") }}
+	require.Contains(t, read(t, Handler{Queues: []memsqs.AnyQueue{frozen}}, "", nil), "orders")
+	require.Empty(t, q.Config().Journals)
 }
