@@ -3,6 +3,7 @@ package memsqstest_test
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -249,4 +250,17 @@ func TestFailTakesAnyError(t *testing.T) {
 	q.Fail(1, "SendMessage", io.ErrClosedPipe)
 	_, err := memsqstest.HTTPClient(t, q).Get("http://localhost/queue?Action=SendMessage&MessageBody=a")
 	require.ErrorIs(t, err, io.ErrClosedPipe)
+}
+
+func TestIncompleteErrorInAnEntryStillMatches(t *testing.T) {
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	failure := &net.OpError{Op: "dial"} // its Error method panics
+	q.Fail(1, "SendMessage", failure)
+	_, err := q.SendBatch(t.Context(), []memsqs.SendInput{{Body: "a"}, {Body: "b"}})
+	var batch *memsqs.BatchError
+	require.ErrorAs(t, err, &batch)
+	require.ErrorIs(t, batch.Failed[0], failure)
+	var got *net.OpError
+	require.ErrorAs(t, batch.Failed[0], &got)
+	require.Same(t, failure, got)
 }

@@ -39,6 +39,15 @@ func TestCheckWarnings(t *testing.T) {
 			require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
 			return q
 		},
+		`message "c" was still being handled 30s after`: func(t testing.TB) *memsqstest.Queue {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Put("c")
+			m := receive(t, q)[0]
+			require.ErrorIs(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, 13*time.Hour), memsqs.ErrInvalidParameterValue)
+			time.Sleep(time.Minute)
+			require.NoError(t, q.Delete(t.Context(), m.ReceiptHandle))
+			return q
+		},
 		`message "a" was handled by two receivers at the same time`: func(t testing.TB) *memsqstest.Queue {
 			q := memsqstest.NewQueue(t, memsqs.Config{})
 			q.Put("a")

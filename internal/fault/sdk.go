@@ -102,12 +102,22 @@ func TemporaryStatusV1(failure error) (status int, ok bool) {
 	if !ok || Code(code).isKnown() {
 		return 0, false
 	}
-	if e, ok := v1.(interface{ StatusCode() int }); ok && isTemporaryStatus(orZero(e.StatusCode)) {
-		return e.StatusCode(), true
+	if typed, ok := v1.(typedErrorV1); ok {
+		v1 = typed.errorV1 // the wrapper hides the status
+	}
+	if e, ok := v1.(interface{ StatusCode() int }); ok {
+		status = orZero(e.StatusCode)
 	}
 	// The SDK itself makes up these codes, when it cannot read a response to its end.
 	isCutOff := (code == "SerializationError" || code == "ReadError") && v1.OrigErr() != nil
-	if isCutOff || code == "ResponseTimeout" {
+	switch {
+	case isTemporaryStatus(status):
+		return status, true
+	case status == http.StatusRequestEntityTooLarge:
+		// SQS refuses a large request with plain text, which the SDK cannot read either. As in
+		// package awssqs, this is the only status that is a refusal without an error code.
+		return 0, false
+	case isCutOff || code == "ResponseTimeout":
 		return http.StatusInternalServerError, true
 	}
 	return 0, false

@@ -55,6 +55,11 @@ func responseV1(status int, code string) error {
 	return awserr.NewRequestFailure(awserr.New(code, "oops", nil), status, "id")
 }
 
+// unreadableV1 returns the error of the SDK v1 for a response whose body is not an error of AWS.
+func unreadableV1(status int) error {
+	return awserr.NewRequestFailure(awserr.New(request.ErrCodeSerialization, "oops", io.ErrUnexpectedEOF), status, "id")
+}
+
 func responseV2(status int, code string) error {
 	return &smithyhttp.ResponseError{
 		Response: &smithyhttp.Response{Response: &http.Response{StatusCode: status}},
@@ -110,6 +115,11 @@ var mockErrors = []mockError{
 	{"v1 unread", awserr.New(request.ErrCodeRead, "oops", io.ErrUnexpectedEOF), "ReadError", "oops", 500, again},
 	{"v1 timeout", awserr.New(request.ErrCodeResponseTimeout, "oops", nil), "ResponseTimeout", "oops", 500, again},
 	{"v1 not cut off", responseV1(413, request.ErrCodeSerialization), "SerializationError", "oops", 400, denied},
+	{"v1 unread without a cause", awserr.New(request.ErrCodeRead, "oops", nil), "ReadError", "oops", 400, denied},
+	{"v1 too large", unreadableV1(413), "SerializationError", "oops", 400, denied},
+	{"v1 cut off, status 400", unreadableV1(400), "SerializationError", "oops", 500, again},
+	{"v1 page of a proxy", unreadableV1(403), "SerializationError", "oops", 500, again},
+	{"v1 no route", unreadableV1(404), "SerializationError", "oops", 500, again},
 	{"v1 unknown with a cause", awserr.New("Odd", "oops", io.EOF), "Odd", "oops", 400, denied},
 	{"v2 status 403", responseV2(403, "Odd"), "Odd", "oops", 400, denied},
 	{"v2 status 502", responseV2(502, "Odd"), "Odd", "oops", 400, again},
