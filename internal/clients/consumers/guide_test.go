@@ -46,7 +46,8 @@ func TestGuideHasThisCode(t *testing.T) {
 }
 
 func TestConsumer(t *testing.T) {
-	memsqstest.CheckConsumer(t, memsqstest.ConsumerOptions{RequireHandle: true}, func(ctx context.Context, env *memsqstest.Env) error {
+	opts := memsqstest.ConsumerOptions{RequireHandle: true, Strict: true}
+	memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
 		return work(ctx, awssqstest.ClientOf(t, env.Queue), env.QueueURL, env.Handle)
 	})
 }

@@ -88,7 +88,9 @@ func TestLoopback(t *testing.T) {
 }
 
 func TestPubsub(t *testing.T) {
-	opts := memsqstest.ConsumerOptions{Order: true, Heartbeats: true, Concurrent: true, GracefulStop: true, Recovers: true, FailOnWarnings: true}
+	opts := memsqstest.ConsumerOptions{
+		RequireHandle: true, Strict: true, Order: true, Heartbeats: true, Concurrent: true, GracefulStop: true, Recovers: true,
+	}
 	memsqstest.CheckConsumer(t, opts, func(ctx context.Context, env *memsqstest.Env) error {
 		c := pubsub.Consumer{
 			Queue:   awssqs.NewQueue(sqs.NewFromConfig(awssqstest.Config(t, env.Queue)), env.QueueURL),

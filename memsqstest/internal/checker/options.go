@@ -19,6 +19,7 @@ type Options struct {
 	GracefulStop      bool
 	Recovers          bool
 	FailOnWarnings    bool
+	Strict            bool
 	Bulk              bool
 	Body              func(id string) string
 	Attributes        map[string]memsqs.Attribute
@@ -37,6 +38,14 @@ func (o *Options) promisesGroups() bool { return o.Order || o.Concurrent }
 
 func (o *Options) hasPromises() bool {
 	return o.promisesGroups() || o.Once || o.Heartbeats || o.GracefulStop || o.Recovers
+}
+
+// failsOnWarningsOf reports whether the warnings of a scenario fail the test.
+func (o *Options) failsOnWarningsOf(s *scenario) bool {
+	if s.severity == advice {
+		return o.Strict
+	}
+	return o.Strict || o.FailOnWarnings
 }
 
 func (o *Options) skips(s *scenario) bool { return slices.Contains(o.Skip, s.name) }

@@ -124,6 +124,15 @@ func (q *queues) create(t testing.TB, host Host, s *scenario, p *profile, lender
 
 func (q *queues) all() []*Queue { return []*Queue{q.queue, q.dead, q.output} }
 
+// allMessages is a limit for Peek that no trial reaches.
+const allMessages = 10_000
+
+// isDeadLetter reports whether the message of t has become a dead letter. It checks the log too,
+// because the consumer may have configured its own dead-letter queue.
+func (q *queues) isDeadLetter(t *task) bool {
+	return q.queue.Log.Count(t.messageID, memsqs.EventMoved) > 0 || t.isAmong(q.dead.Peek(allMessages))
+}
+
 func (q *queues) setRedrivePolicy(cfg *memsqs.Config) {
 	cfg.DeadLetterQueue = q.dead.Public
 	cfg.MaxReceiveCount = q.maxReceives

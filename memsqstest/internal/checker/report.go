@@ -29,16 +29,16 @@ func (o outcome) describe(f finding) string {
 // A reporter turns outcomes into test failures and warnings. One bug usually shows up in many
 // scenarios, so the reporter explains each kind of fault only once.
 type reporter struct {
-	failOnWarnings bool
-	explainedIn    map[*kind]string // for each kind of failure, the scenario that reported it first
-	warned         map[string]bool  // the warnings that have been reported, to avoid repeats
+	opts        *Options
+	explainedIn map[*kind]string // for each kind of failure, the scenario that reported it first
+	warned      map[string]bool  // the warnings that have been reported, to avoid repeats
 }
 
-func newReporter(failOnWarnings bool) reporter {
+func newReporter(opts *Options) reporter {
 	return reporter{
-		failOnWarnings: failOnWarnings,
-		explainedIn:    make(map[*kind]string),
-		warned:         make(map[string]bool),
+		opts:        opts,
+		explainedIn: make(map[*kind]string),
+		warned:      make(map[string]bool),
 	}
 }
 
@@ -53,7 +53,7 @@ func (r *reporter) report(t *testing.T, o outcome) {
 			return
 		}
 		r.warned[key] = true
-		if r.failOnWarnings && o.scenario.severity != advice {
+		if r.opts.failsOnWarningsOf(o.scenario) {
 			t.Error(text)
 		} else {
 			printWarning(t, text)

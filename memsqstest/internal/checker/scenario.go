@@ -54,9 +54,9 @@ const (
 	// scenario runs only if the earlier ones have passed.
 	warning
 
-	// The severity advice means that every fault is a warning and never fails the test, even with
-	// Options.FailOnWarnings. Scenarios with this severity run last, because they could leave the
-	// consumer in a state that makes another scenario fail.
+	// The severity advice means that every fault is a warning, which fails the test only with
+	// Options.Strict. Users know these as the final scenarios. They run last, because they could
+	// leave the consumer in a state that makes another scenario fail.
 	advice
 )
 

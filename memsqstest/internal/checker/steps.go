@@ -131,7 +131,7 @@ func (r *trial) drain() {
 
 		// Receives and attempts count as progress only up to a limit, so that a consumer that
 		// retries for ever is still reported as stuck.
-		receives := min(int(stats.Received), 200+5*total.tasks)
+		receives := min(int(stats.Received), 200+countedAttempts*total.tasks)
 		progress.set(receives + total.progress)
 		if limit := r.stuckAfter(); time.Since(progress.changed) > limit {
 			r.findings.fault(stuckQueue, "no progress for %s, with %d visible and %d hidden messages%s",

@@ -62,8 +62,8 @@ func (c *Check) Freezes() bool {
 	return hasKind(r.outcome().failures, frozenClock)
 }
 
-// ScenarioNames returns the names of the scenarios that can fail a test, in their order.
+// ScenarioNames returns the names of the scenarios that run before the randomised runs, in their order.
 func ScenarioNames() []string { return namesOf(scenariosWith(failure, warning)) }
 
-// AdviceNames returns the names of the scenarios that can only warn.
+// AdviceNames returns the names of the final scenarios.
 func AdviceNames() []string { return namesOf(scenariosWith(advice)) }
