@@ -41,7 +41,7 @@ func dashboard(password string, queues ...memsqs.AnyQueue) http.HandlerFunc {
 	for _, q := range queues {
 		page.Record(q) // Otherwise the history of a job would begin at the first visit.
 	}
-	pages := page.Handler{Queues: queues}
+	pages := page.Handler{Queues: queues} // Behind a proxy on this machine, set AllowedHosts too.
 	return func(w http.ResponseWriter, r *http.Request) {
 		_, given, ok := r.BasicAuth()
 		if !ok || subtle.ConstantTimeCompare([]byte(given), []byte(password)) != 1 {

@@ -9,14 +9,15 @@
 groups:
   - name: queues
     rules:
-      # The process does not run or does not answer, so the other rules cannot see its problems. Use the name of your job.
+      # The process does not run or does not answer, so the other rules cannot see its problems. Use your job_name here.
       # If service discovery drops the target of a stopped process, as in Kubernetes, add: or absent(up{job="mailer"})
       - alert: ServiceIsDown
         expr: up{job="mailer"} == 0
         for: 5m
 
       # Messages wait too long: receivers are too slow, fail, or do not run. Delays and backoffs count too, so choose a
-      # threshold above them, such as 1200 for the first service. In a dead-letter queue, old messages are normal.
+      # threshold above them, such as 1200 for the Backoff in jobs.go.
+      # In a dead-letter queue, old messages are normal.
       - alert: QueueIsBehind
         expr: memsqs_queue_oldest_message_age_seconds{messaging_destination_name!~".*[-_](dead|dlq)([.]fifo)?"} > 300
         for: 1m

@@ -6,6 +6,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/memsqs/memsqs/durable"
@@ -14,8 +15,9 @@ import (
 const (
 	keepBackups = 7
 
-	// backupLayout gives a backup its name, from the time in UTC. The names sort by that time.
-	backupLayout = "mailer-20060102T150405.000Z.db"
+	// The name of a backup is backupPrefix followed by the time in UTC, so the names sort by time.
+	backupPrefix = "mailer-"
+	backupLayout = "20060102T150405.000Z.db"
 )
 
 // A backupSchedule makes backups of a store, and deletes the old ones.
@@ -79,8 +81,9 @@ func (s backupSchedule) list() ([]time.Time, error) {
 	}
 	var times []time.Time
 	for _, file := range files {
-		t, err := time.Parse(backupLayout, file.Name())
-		isBackup := err == nil && file.Type().IsRegular()
+		rest, hasPrefix := strings.CutPrefix(file.Name(), backupPrefix)
+		t, err := time.Parse(backupLayout, rest)
+		isBackup := hasPrefix && err == nil && file.Type().IsRegular()
 		if isBackup && !t.After(time.Now()) {
 			times = append(times, t)
 		}
@@ -89,7 +92,7 @@ func (s backupSchedule) list() ([]time.Time, error) {
 }
 
 func (s backupSchedule) path(t time.Time) string {
-	return filepath.Join(s.dir, t.UTC().Format(backupLayout))
+	return filepath.Join(s.dir, backupPrefix+t.UTC().Format(backupLayout))
 }
 
 // sleep waits for d, or returns the error of ctx if that is done first.

@@ -44,7 +44,7 @@ func namesIn(t *testing.T, dir string) (names []string) {
 // backupsOf returns the names of the backups that are made at midnight on the given days of January.
 func backupsOf(days ...string) (names []string) {
 	for _, d := range days {
-		names = append(names, "mailer-200001"+d+"T000000.000Z.db")
+		names = append(names, backupPrefix+"200001"+d+"T000000.000Z.db")
 	}
 	return names
 }
@@ -65,14 +65,15 @@ func TestOnlyItsOwnOldBackupsAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := daily(t)
 		others := []string{
-			"backup-19990101-000000.db", "mailer-before-upgrade.db", "queues.db",
-			"mailer-19990101T000000.000Z.db.partial-17",
-			"mailer-20990101T000000.000Z.db", // from a wrong clock
+			"backup-19990101-000000.db", "19991231T120000.000Z.db", "queues.db",
+			backupPrefix + "before-upgrade.db",
+			backupPrefix + "19990101T000000.000Z.db.partial-17",
+			backupPrefix + "20990101T000000.000Z.db", // from a wrong clock
 		}
 		for _, name := range others {
 			require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), nil, 0o600))
 		}
-		const folder = "mailer-19990102T000000.000Z.db"
+		const folder = backupPrefix + "19990102T000000.000Z.db"
 		require.NoError(t, os.Mkdir(filepath.Join(s.dir, folder), 0o700))
 		others = append(others, folder)
 
@@ -105,7 +106,7 @@ func TestBackupsResumeAfterAFailure(t *testing.T) {
 		require.NoError(t, os.Remove(s.dir))
 		time.AfterFunc(time.Minute, func() { os.Mkdir(s.dir, 0o700) })
 		runFor(s, time.Hour)
-		require.Equal(t, []string{"mailer-20000101T000500.000Z.db"}, namesIn(t, s.dir))
+		require.Equal(t, []string{backupPrefix + "20000101T000500.000Z.db"}, namesIn(t, s.dir))
 	})
 }
 

@@ -100,7 +100,7 @@ func TestServiceAtWork(t *testing.T) {
 	require.Regexp(t, "^400", p.signUp(""))
 	require.Regexp(t, "^400", p.signUp(strings.Repeat("x", maxRequest)))
 	p.waitForLog(`to "you@example.com"`)
-	p.waitForLog("made the backup " + filepath.Join("mailer-backups", "mailer-"))
+	p.waitForLog("made the backup " + filepath.Join("mailer-backups", backupPrefix))
 	p.waitForPage("anyone:secret@"+p.admin+"/queues/", "1 dead letter")
 	p.waitForPage(p.admin+"/metrics", `messaging_client_sent_messages_total{.*"jobs".*} 2\n`)
 	p.waitForPage(p.admin+"/metrics", `memsqs_consumer_dead_lettered_total{.*"jobs".*} 1\n`)

@@ -8,6 +8,6 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
-  - job_name: mailer # The rule ServiceIsDown has this name too.
+  - job_name: mailer # If you change it, change it in the rule ServiceIsDown too.
     static_configs:
       - targets: ["localhost:8081"] # The address of -admin.
