@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,7 +71,7 @@ func TestEndlessCopiesAreAStuckQueue(t *testing.T) {
 		t.Run(scenario, func(t *testing.T) {
 			reports := memsqstest.Findings(t, scenario, options{RequireHandle: true}, resender{attempts: math.MaxInt}.run)
 			require.Len(t, reports, 1)
-			require.Regexp(t, "^stuck queue", reports[0])
+			require.Regexp(t, "^stuck queue(?s).*no progress", reports[0])
 		})
 	}
 }
@@ -80,30 +81,30 @@ func TestDeleteBeforeTheCopyLosesAMessage(t *testing.T) {
 	require.Regexp(t, "^failed send: lost message", finding)
 }
 
-// Without Once, a consumer may call Handle once for each of its destinations.
-func TestSingleFailureAcceptsTwoDestinations(t *testing.T) {
-	for name, run := range map[string]func(context.Context, *memsqstest.Env) error{
-		"retries with a copy": resender{attempts: 4, handles: 2}.run,
-		"retries the original": loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
-			if env.Handle(ctx, m.Body) == nil {
-				handle(ctx, env, m)
+// Without Once, a consumer may call Handle once for each of its destinations. It may also send messages
+// of its own to its queue.
+func TestSingleFailureAcceptsOtherDesigns(t *testing.T) {
+	// followsUp returns a consumer that retries the original, and sends a second message after it.
+	followsUp := func(destinations int, text func(body string) string) func(context.Context, *memsqstest.Env) error {
+		return loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			if !strings.HasPrefix(m.Body, "follow-up") {
+				for range destinations {
+					if env.Handle(ctx, m.Body) != nil {
+						return
+					}
+				}
+				env.Queue.Put("follow-up" + text(m.Body))
 			}
-		}}.run,
+			remove(env, m)
+		}}.run
+	}
+	for name, run := range map[string]func(context.Context, *memsqstest.Env) error{
+		"two destinations and a copy":      resender{attempts: 4, handles: 2}.run,
+		"two destinations and a follow-up": followsUp(2, func(string) string { return "" }),
+		"a follow-up that quotes the body": followsUp(1, func(body string) string { return body }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Empty(t, memsqstest.Reports(t, "single failure", options{RequireHandle: true}, run))
 		})
 	}
-}
-
-// A consumer may use its queue for messages of its own, which are no copies.
-func TestSingleFailureAcceptsOtherSends(t *testing.T) {
-	run := loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
-		if m.Body == "follow-up" {
-			remove(env, m)
-		} else if handle(ctx, env, m) {
-			env.Queue.Put("follow-up")
-		}
-	}}.run
-	require.Empty(t, memsqstest.Reports(t, "single failure", options{RequireHandle: true}, run))
 }
