@@ -94,7 +94,9 @@ func run(ctx context.Context, cfg config) (err error) {
 
 	// The servers outlast the Consumer. The probes must answer during a shutdown, and jobs that
 	// arrive in that time wait in the file for the next start.
-	defer shutDown(serve(public, publicMux), serve(admin, adminMux))
+	publicServer := serve(public, publicMux)
+	adminServer := serve(admin, adminMux)
+	defer shutDown(publicServer, adminServer)
 
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
