@@ -6,28 +6,31 @@ import (
 	"net/http"
 
 	"github.com/memsqs/memsqs"
-	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/page"
-	"github.com/memsqs/memsqs/pubsub"
 )
 
-// ready is the readiness probe. It fails during a shutdown, and while calls to a queue fail.
-func ready(c *pubsub.Consumer) http.HandlerFunc {
+// ready is the readiness probe. It fails during a shutdown, and while calls to any queue fail.
+func ready(queues queueList) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		h := c.Health()
-		if !h.Running || h.Err != nil {
-			http.Error(w, "not ready", http.StatusServiceUnavailable)
-			return
+		for _, q := range queues {
+			h := q.consumer.Health()
+			// A call to Amazon SQS can hang for a while before it fails.
+			awaitsSQS := q.local == nil && h.LastAnswer.IsZero() && !h.Paused
+			if !h.Running || h.Err != nil || awaitsSQS {
+				http.Error(w, "not ready", http.StatusServiceUnavailable)
+				return
+			}
 		}
 		fmt.Fprintln(w, "ok")
 	}
 }
 
-// live is the liveness probe. It fails after a disk error, which only a restart clears. A nearly
-// full disk does not fail it, because the Consumer must keep running to make room.
-func live(store *durable.Store) http.HandlerFunc {
+// live is the liveness probe; pass it the Err method of the store. It fails after a disk error,
+// which only a restart clears. A nearly full disk does not fail it, because the Consumers must keep
+// running to make room.
+func live(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if store.Err() != nil {
+		if check() != nil {
 			http.Error(w, "the store has failed", http.StatusServiceUnavailable)
 			return
 		}

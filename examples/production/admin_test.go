@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,19 +19,48 @@ import (
 	"github.com/memsqs/memsqs/memsqstest"
 )
 
-func TestReadyOnlyWhileTheConsumerRuns(t *testing.T) {
+// readyStatus returns the status of the readiness probe. Call it in a bubble.
+func readyStatus(queues queueList) int {
+	synctest.Wait()
+	return call(ready(queues), "GET", "/readyz").Code
+}
+
+func TestReadyOnlyWhileAllConsumersRun(t *testing.T) {
 	memsqstest.Test(t, func(t *testing.T) {
-		consumer := newConsumer(memsqstest.NewQueue(t, memsqs.Config{}))
-		status := func() int {
-			synctest.Wait()
-			return call(ready(consumer), "GET", "/readyz").Code
-		}
-		require.Equal(t, http.StatusServiceUnavailable, status())
+		queues := withFIFO()
+		openStore(t, t.TempDir(), queues)
 		ctx, stop := context.WithCancel(t.Context())
-		go consumer.Run(ctx)
-		require.Equal(t, http.StatusOK, status())
+		for _, q := range queues {
+			require.Equal(t, http.StatusServiceUnavailable, readyStatus(queues), "without %s", q.name)
+			go q.consumer.Run(ctx)
+		}
+		require.Equal(t, http.StatusOK, readyStatus(queues))
 		stop()
-		require.Equal(t, http.StatusServiceUnavailable, status())
+		require.Equal(t, http.StatusServiceUnavailable, readyStatus(queues))
+	})
+}
+
+// A remote queue is ready only after its first answer, which takes 20 seconds if it is empty.
+func TestReadyOnlyWhileEachQueueAnswers(t *testing.T) {
+	captureLog(t)
+	memsqstest.Test(t, func(t *testing.T) {
+		queues := withFIFO()
+		var last *memsqstest.Queue
+		for _, q := range queues {
+			last = memsqstest.NewQueue(t, memsqs.Config{})
+			q.connect(last)
+		}
+		go queues.consume(t.Context())
+		require.Equal(t, http.StatusServiceUnavailable, readyStatus(queues))
+		time.Sleep(time.Minute)
+		require.Equal(t, http.StatusOK, readyStatus(queues))
+
+		repair := last.Fail(-1, "ReceiveMessage", errors.New("connection refused"))
+		time.Sleep(time.Minute)
+		require.Equal(t, http.StatusServiceUnavailable, readyStatus(queues))
+		repair()
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, http.StatusOK, readyStatus(queues))
 	})
 }
 
@@ -37,12 +68,16 @@ func TestLiveUntilTheStoreFails(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows cannot remove an open file")
 	}
-	dir := t.TempDir()
-	store, jobs, _ := openStore(t, dir)
-	require.Equal(t, http.StatusOK, call(live(store), "GET", "/livez").Code)
-	require.NoError(t, os.Remove(filepath.Join(dir, "queues.db")))
-	require.ErrorIs(t, mailJob.Send(t.Context(), jobs, Mail{}), durable.ErrFailed)
-	require.Equal(t, http.StatusServiceUnavailable, call(live(store), "GET", "/livez").Code)
+	captureLog(t)
+	cfg := settings{data: t.TempDir(), backups: t.TempDir(), backupEvery: day}
+	queues := newQueues()
+	check, done, err := openFile(t.Context(), cfg, queues)
+	require.NoError(t, err)
+	defer done()
+	require.Equal(t, http.StatusOK, call(live(check), "GET", "/livez").Code)
+	require.NoError(t, os.Remove(filepath.Join(cfg.data, "queues.db")))
+	require.ErrorIs(t, mailJob.Send(t.Context(), queues.sender("jobs"), Mail{}), durable.ErrFailed)
+	require.Equal(t, http.StatusServiceUnavailable, call(live(check), "GET", "/livez").Code)
 }
 
 func TestDashboardNeedsThePassword(t *testing.T) {

@@ -83,6 +83,13 @@ groups:
           or (memsqs_queue_expired_total > 0
             unless memsqs_queue_expired_total == last_over_time(memsqs_queue_expired_total[1h] offset 10m))
 
+      # A backup has failed, and so has its retry after five minutes. The gauge comes from metrics.go, so the rule is silent in
+      # other services. If a backup takes over three minutes, raise "for", or the alert can fire while a good retry runs.
+      # "max" and "last_over_time" keep a deploy or a failed scrape from ending the alert and raising it again.
+      - alert: BackupsFail
+        expr: max without (instance, pod) (last_over_time(mailer_backup_failing[2m])) > 0
+        for: 8m
+
       # Due rows do not reach their queue: Box.Run does not run, or the queue or the database fails.
       - alert: OutboxIsStuck
         expr: memsqs_outbox_oldest_due_age_seconds > 60 or memsqs_outbox_up == 0

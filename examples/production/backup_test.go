@@ -19,14 +19,15 @@ import (
 const day = 24 * time.Hour
 
 // daily returns a schedule for a new store with one job.
-func daily(t *testing.T) backupSchedule {
-	store, jobs, _ := openStore(t, t.TempDir())
-	require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "you@example.com"}))
-	return backupSchedule{store: store, dir: t.TempDir(), every: day}
+func daily(t *testing.T) *backupSchedule {
+	queues := newQueues()
+	store := openStore(t, t.TempDir(), queues)
+	require.NoError(t, mailJob.Send(t.Context(), queues.sender("jobs"), Mail{To: "you@example.com"}))
+	return &backupSchedule{store: store, dir: t.TempDir(), every: day}
 }
 
 // runFor runs a schedule like a process that is stopped after d.
-func runFor(s backupSchedule, d time.Duration) {
+func runFor(s *backupSchedule, d time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	s.run(ctx)
@@ -107,7 +108,30 @@ func TestBackupsResumeAfterAFailure(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { os.Mkdir(s.dir, 0o700) })
 		runFor(s, time.Hour)
 		require.Equal(t, []string{backupPrefix + "20000101T000500.000Z.db"}, namesIn(t, s.dir))
+		require.False(t, s.failing.Load())
 	})
+}
+
+// Otherwise the alert would last until the next backup, which can be a day away.
+func TestFailureEndsWhenARecentBackupIsBack(t *testing.T) {
+	captureLog(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := daily(t)
+		runFor(s, time.Hour)
+		require.NoError(t, os.Rename(s.dir, s.dir+"-unmounted"))
+		runFor(s, time.Minute)
+		require.True(t, s.failing.Load())
+		require.NoError(t, os.Rename(s.dir+"-unmounted", s.dir))
+		runFor(s, time.Minute)
+		require.False(t, s.failing.Load())
+		require.Equal(t, backupsOf("01"), namesIn(t, s.dir))
+	})
+}
+
+// The names are read as UTC, so a name in local time would shift the schedule.
+func TestNameOfABackupIsInUTC(t *testing.T) {
+	midnight := time.Date(2000, time.January, 1, 9, 0, 0, 0, time.FixedZone("Tokyo", 9*60*60))
+	require.Equal(t, backupsOf("01")[0], new(backupSchedule).path(midnight))
 }
 
 func TestBackupCanBeRestored(t *testing.T) {
@@ -120,7 +144,6 @@ func TestBackupCanBeRestored(t *testing.T) {
 		dir := t.TempDir()
 		backup := filepath.Join(s.dir, backupsOf("01")[0])
 		require.NoError(t, durable.Restore(t.Context(), backup, filepath.Join(dir, "queues.db")))
-		_, jobs, _ := openStore(t, dir)
-		require.Equal(t, 1, jobs.Stats().Messages)
+		require.Equal(t, 1, countJobs(openStore(t, dir, newQueues()))["jobs"])
 	})
 }

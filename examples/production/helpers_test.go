@@ -9,11 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/durable"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 // A logBuffer collects a log while a test reads it.
@@ -42,14 +43,36 @@ func captureLog(t *testing.T) *logBuffer {
 	return b
 }
 
-// openStore opens the store in dir with the queues of the service, until the test ends.
-func openStore(t *testing.T, dir string) (store *durable.Store, jobs, dead *memsqs.Queue) {
+// testFIFO is the name of the queue that withFIFO adds.
+const testFIFO = "test.fifo"
+
+// withFIFO returns the queues of the service, and a further entry such as the one in README.md.
+func withFIFO() queueList {
+	return withDefaults(append(newQueues(), &queue{
+		name:     testFIFO,
+		attempts: 10,
+		consumer: pubsub.Consumer{Handler: pubsub.ByKind(mailJob.Route(sendMail)), HandlerTimeout: time.Minute},
+	}))
+}
+
+// openStore opens the store in dir with the given queues, until the test ends.
+func openStore(t *testing.T, dir string, queues queueList) *durable.Store {
 	store, err := durable.Open(filepath.Join(dir, "queues.db"), durable.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { store.Close() })
-	jobs, dead, err = openQueues(store.Queue)
-	require.NoError(t, err)
-	return store, jobs, dead
+	for _, q := range queues {
+		require.NoError(t, q.open(store))
+	}
+	return store
+}
+
+// countJobs returns the number of jobs in each queue of a store.
+func countJobs(store *durable.Store) map[string]int {
+	jobs := make(map[string]int)
+	for _, q := range store.Queues() {
+		jobs[q.Name] = q.Messages
+	}
+	return jobs
 }
 
 // call makes a request without a network.

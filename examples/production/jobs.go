@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log"
@@ -33,24 +34,30 @@ func sendMail(ctx context.Context, m memsqs.Message, mail Mail) error {
 	return nil
 }
 
-// newConsumer returns the worker pool. ByKind takes one route for each kind of job.
-func newConsumer(jobs pubsub.Receiver) *pubsub.Consumer {
-	return &pubsub.Consumer{
-		Queue:          jobs,
-		Handler:        pubsub.ByKind(mailJob.Route(sendMail)),
-		Backoff:        pubsub.Exponential(time.Minute, time.Hour), // Five attempts take up to 15 minutes.
-		HandlerTimeout: 5 * time.Minute,                            // Frees the job of a handler that hangs.
-		Grace:          jobGrace,
-	}
+// newQueues returns the list of queues. For a further queue, add an entry. Its dead-letter queue,
+// metrics, dashboard, readiness, start and stop all follow from this list.
+func newQueues() queueList {
+	return withDefaults(queueList{
+		{
+			name: "jobs",
+			consumer: pubsub.Consumer{
+				Handler: pubsub.ByKind(mailJob.Route(sendMail)), // One route for each kind of job.
+			},
+		},
+	})
 }
 
-// openQueues opens the queue of jobs, and the dead-letter queue that gets a job after five failures.
-// Without Forever, both would drop a job after four days.
-func openQueues(newQueue func(memsqs.Config) (*memsqs.Queue, error)) (jobs, dead *memsqs.Queue, err error) {
-	dead, err = newQueue(memsqs.Config{Name: "jobs-dead", Retention: memsqs.Forever})
-	if err != nil {
-		return nil, nil, err
+// withDefaults fills in the settings that the entries leave out.
+func withDefaults(queues queueList) queueList {
+	for _, q := range queues {
+		q.attempts = cmp.Or(q.attempts, 5)
+		c := &q.consumer
+		if c.Backoff == nil {
+			// Five attempts take 7.5 to 15 minutes, so a job is sure to survive an outage of 7.5.
+			c.Backoff = pubsub.Exponential(time.Minute, time.Hour)
+		}
+		c.HandlerTimeout = cmp.Or(c.HandlerTimeout, 5*time.Minute) // Frees the job of a handler that hangs.
+		c.Grace = cmp.Or(c.Grace, jobGrace)
 	}
-	jobs, err = newQueue(memsqs.Config{Name: "jobs", Retention: memsqs.Forever, DeadLetterQueue: dead, MaxReceiveCount: 5})
-	return jobs, dead, err
+	return queues
 }

@@ -2,11 +2,13 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
+	"github.com/memsqs/memsqs/pubsub"
 )
 
 func TestRecipientIsLoggedInQuotes(t *testing.T) {
@@ -16,19 +18,33 @@ func TestRecipientIsLoggedInQuotes(t *testing.T) {
 }
 
 func TestBadAddressBecomesADeadLetter(t *testing.T) {
+	captureLog(t)
 	memsqstest.Test(t, func(t *testing.T) {
-		jobs, dead, err := openQueues(memsqs.NewQueue)
-		require.NoError(t, err)
-		require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "nobody"}))
-		require.NoError(t, newConsumer(jobs).Drain(t.Context()))
-		require.Equal(t, 1, dead.Stats().Messages)
-		require.EqualValues(t, 1, jobs.Stats().Received)
+		queues := newQueues()
+		store := openStore(t, t.TempDir(), queues)
+		require.NoError(t, mailJob.Send(t.Context(), queues.sender("jobs"), Mail{To: "nobody"}))
+		go queues.consume(t.Context())
+		time.Sleep(time.Second) // too short for a retry
+		require.Equal(t, 1, countJobs(store)["jobs-dead"])
 	})
 }
 
-func TestJobsNeverExpire(t *testing.T) {
-	jobs, dead, err := openQueues(memsqs.NewQueue)
-	require.NoError(t, err)
-	require.Equal(t, memsqs.Forever, jobs.Config().Retention)
-	require.Equal(t, memsqs.Forever, dead.Config().Retention)
+func TestEntryGetsOnlyTheDefaultsThatItLeavesOut(t *testing.T) {
+	queues := withDefaults(queueList{
+		{name: "plain"},
+		{name: "slow", attempts: 2, consumer: pubsub.Consumer{
+			Backoff: pubsub.Constant(day), HandlerTimeout: time.Hour, Grace: time.Minute,
+		}},
+	})
+	plain := &queues[0].consumer
+	require.Positive(t, queues[0].attempts)
+	require.GreaterOrEqual(t, plain.Backoff(1), 30*time.Second)
+	require.Positive(t, plain.HandlerTimeout)
+	require.Equal(t, jobGrace, plain.Grace)
+
+	slow := &queues[1].consumer
+	require.Equal(t, 2, queues[1].attempts)
+	require.Equal(t, day, slow.Backoff(1))
+	require.Equal(t, time.Hour, slow.HandlerTimeout)
+	require.Equal(t, time.Minute, slow.Grace)
 }

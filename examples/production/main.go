@@ -16,39 +16,33 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
-
-	"github.com/memsqs/memsqs/durable"
 )
 
 // A shutdown must fit into the 30 seconds that Kubernetes waits. Besides these two periods, the
-// Consumer needs up to six seconds, and the store up to two.
+// Consumers need up to six seconds, and the store up to two.
 const (
 	jobGrace     = 15 * time.Second // for running jobs
 	requestGrace = 3 * time.Second  // for running requests
 )
 
-// bodyCache limits the memory for the bodies of waiting jobs. It suits a memory limit of 512 MiB.
-const bodyCache = 64 << 20
-
 func main() {
-	cfg, err := readConfig()
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, cfg); err != nil {
+	if err := run(newQueues()); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run runs the service until ctx is done, or until the store fails. Its deferred calls
-// stop the parts in reverse order, so the store closes when nothing uses it any more.
-func run(ctx context.Context, cfg config) (err error) {
+// run runs the service until it gets a signal, or until a Consumer fails. Its deferred calls stop
+// the parts in reverse order, so the store closes when nothing uses it any more.
+func run(queues queueList) (err error) {
+	cfg, err := readSettings()
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
 	// Listen first, so that a start that finds a port taken interrupts no job.
 	public, err := net.Listen("tcp", cfg.addr)
 	if err != nil {
@@ -61,56 +55,38 @@ func run(ctx context.Context, cfg config) (err error) {
 	}
 	defer admin.Close()
 
-	if err := os.MkdirAll(cfg.data, 0o700); err != nil {
-		return fmt.Errorf("-data: %w", err)
-	}
-	if err := os.MkdirAll(cfg.backups, 0o700); err != nil {
-		return fmt.Errorf("-backups: %w", err)
-	}
-	store, err := durable.Open(filepath.Join(cfg.data, "queues.db"), durable.Options{BodyCache: bodyCache})
+	metrics, err := setUpMetrics(queues)
 	if err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(err, store.Close()) }()
-	jobs, dead, err := openQueues(store.Queue)
+	check, done, err := openFile(ctx, cfg, queues)
 	if err != nil {
 		return err
 	}
-	consumer := newConsumer(jobs)
-	sender, metrics, err := instrument(consumer, jobs, dead)
-	if err != nil {
-		return err
-	}
+	defer func() { err = cmp.Or(err, done()) }()
 
 	publicMux := http.NewServeMux()
-	publicMux.Handle("POST /welcome", http.MaxBytesHandler(welcome(sender), maxRequest))
+	publicMux.Handle("POST /welcome", welcome(queues.sender("jobs")))
 	adminMux := http.NewServeMux()
-	adminMux.Handle("GET /readyz", ready(consumer))
-	adminMux.Handle("GET /livez", live(store))
+	adminMux.Handle("GET /readyz", ready(queues))
+	adminMux.Handle("GET /livez", live(check))
 	adminMux.Handle("GET /metrics", metrics)
 	if cfg.password != "" {
-		adminMux.Handle("/queues/", dashboard(cfg.password, jobs, dead))
+		adminMux.Handle("/queues/", dashboard(cfg.password, queues.local()...))
 	}
 
-	// The servers outlast the Consumer. The probes must answer during a shutdown, and jobs that
+	// The servers outlast the Consumers. The probes must answer during a shutdown, and jobs that
 	// arrive in that time wait in the file for the next start.
-	publicServer := serve(public, publicMux)
+	publicServer := serve(public, http.MaxBytesHandler(publicMux, maxRequest))
 	adminServer := serve(admin, adminMux)
 	defer shutDown(publicServer, adminServer)
 
-	ctx, cancel := context.WithCancel(ctx)
-	var background sync.WaitGroup
-	defer background.Wait()
-	defer cancel()
-	schedule := backupSchedule{store: store, dir: cfg.backups, every: cfg.backupEvery}
-	background.Go(func() { schedule.run(ctx) })
-
 	logHints(cfg, public.Addr(), admin.Addr())
-	return consumer.Run(ctx)
+	return queues.consume(ctx)
 }
 
 // logHints tells the reader what to try.
-func logHints(cfg config, public, admin net.Addr) {
+func logHints(cfg settings, public, admin net.Addr) {
 	log.Printf("send a job:           curl -d to=you@example.com http://%s/welcome", public)
 	log.Printf("make a dead letter:   curl -d to=nobody http://%s/welcome", public)
 	log.Printf("check the service:    curl http://%s/readyz (or /livez, /metrics)", admin)

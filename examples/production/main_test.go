@@ -2,8 +2,10 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,15 +22,41 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/pubsub"
+)
+
+// A variant says with which queues a test runs the service.
+type variant string
+
+const (
+	unchanged       variant = "unchanged"
+	furtherQueue    variant = "further queue"    // has the queue testFIFO too
+	brokenConsumer  variant = "broken consumer"  // the Consumer of testFIFO returns an error
+	hangingHandlers variant = "hanging handlers" // no job ever finishes
 )
 
 // TestMain lets the test binary act as the service, so that tests can start and kill it.
 func TestMain(m *testing.M) {
-	if os.Getenv("RUN_AS_MAILER") != "" {
+	queues := withFIFO()
+	switch variant(os.Getenv("RUN_AS_MAILER")) {
+	case "":
+		m.Run()
+		return
+	case unchanged:
 		main()
 		return
+	case brokenConsumer:
+		queues[len(queues)-1].consumer.Handler = nil
+	case hangingHandlers:
+		for _, q := range queues {
+			q.consumer.Handler = func(context.Context, memsqs.Message) error { select {} }
+		}
 	}
-	m.Run()
+	if err := run(queues); err != nil {
+		log.Fatal(err)
+	}
 }
 
 // A process is a run of the service.
@@ -40,20 +68,20 @@ type process struct {
 }
 
 // newProcess prepares the service to run in dir, on free ports.
-func newProcess(t *testing.T, dir, password string, args ...string) *process {
+func newProcess(t *testing.T, v variant, dir, password string, args ...string) *process {
 	binary, err := os.Executable()
 	require.NoError(t, err)
 	args = append([]string{"-addr", "127.0.0.1:0", "-admin", "127.0.0.1:0"}, args...)
 	p := &process{Cmd: exec.CommandContext(t.Context(), binary, args...), t: t, log: new(logBuffer)}
 	p.Dir = dir
-	p.Env = append(os.Environ(), "RUN_AS_MAILER=1", "DASHBOARD_PASSWORD="+password)
+	p.Env = append(os.Environ(), "RUN_AS_MAILER="+string(v), "DASHBOARD_PASSWORD="+password)
 	p.Stderr = p.log
 	return p
 }
 
 // start starts the service, and waits until it is ready. The end of the test kills it.
-func start(t *testing.T, dir, password string) *process {
-	p := newProcess(t, dir, password)
+func start(t *testing.T, v variant, dir, password string, args ...string) *process {
+	p := newProcess(t, v, dir, password, args...)
 	require.NoError(t, p.Start())
 	t.Cleanup(func() { p.Wait() })
 	p.waitForLog("the dashboard")
@@ -94,7 +122,7 @@ func textOf(response *http.Response, err error) string {
 
 func TestServiceAtWork(t *testing.T) {
 	t.Parallel()
-	p := start(t, t.TempDir(), "secret")
+	p := start(t, unchanged, t.TempDir(), "secret")
 	require.Regexp(t, "^200", p.signUp("you@example.com"))
 	require.Regexp(t, "^200", p.signUp("nobody"))
 	require.Regexp(t, "^400", p.signUp(""))
@@ -105,6 +133,7 @@ func TestServiceAtWork(t *testing.T) {
 	p.waitForPage(p.admin+"/metrics", `messaging_client_sent_messages_total{.*"jobs".*} 2\n`)
 	p.waitForPage(p.admin+"/metrics", `memsqs_consumer_dead_lettered_total{.*"jobs".*} 1\n`)
 	p.waitForPage(p.admin+"/metrics", `memsqs_queue_messages{.*"visible".*"jobs-dead".*} 1\n`)
+	p.waitForPage(p.admin+"/metrics", `mailer_backup_failing{.*} 0\n`)
 	require.Regexp(t, "^200", get(p.admin+"/livez"))
 	require.Regexp(t, "^401", get(p.admin+"/queues/"))
 	require.Regexp(t, "^404", get(p.admin+"/welcome"))
@@ -113,9 +142,53 @@ func TestServiceAtWork(t *testing.T) {
 	}
 }
 
+func TestFurtherQueueNeedsOnlyItsEntry(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	queues := withFIFO()
+	store := openStore(t, dir, queues)
+	for _, to := range []string{"nobody", "you@example.com"} {
+		require.NoError(t, mailJob.Send(t.Context(), queues.sender(testFIFO), Mail{To: to}, pubsub.WithGroup("a")))
+	}
+	require.NoError(t, store.Close())
+
+	p := start(t, furtherQueue, dir, "secret", "-data", ".")
+	require.Regexp(t, `the queues are in .+queues\.db\n`, p.log.String())
+	require.Contains(t, p.log.String(), "jobs in the queue jobs: 0\n")
+	require.Contains(t, p.log.String(), "jobs in the queue test.fifo: 2\n")
+	p.waitForLog(`to "you@example.com"`)
+	p.waitForPage("anyone:secret@"+p.admin+"/queues/", "1 dead letter")
+	p.waitForPage(p.admin+"/metrics", `memsqs_consumer_dead_lettered_total{.*"test.fifo".*} 1\n`)
+	p.waitForPage(p.admin+"/metrics", `memsqs_queue_messages{.*"visible".*"test-dead.fifo".*} 1\n`)
+	p.waitForPage(p.admin+"/metrics", `messaging_process_duration_seconds_bucket{.*"test.fifo".*le="15"}`)
+	require.NoError(t, p.Process.Kill())
+	p.Wait()
+
+	p = start(t, unchanged, dir, "", "-data", ".")
+	require.Contains(t, p.log.String(), "jobs in the queue test-dead.fifo: 1; they will not run")
+}
+
+func TestErrorOfAnyConsumerEndsTheService(t *testing.T) {
+	t.Parallel()
+	p := newProcess(t, brokenConsumer, t.TempDir(), "")
+	require.NoError(t, p.Start())
+	p.waitForLog("queue test.fifo: ")
+	require.Error(t, p.Wait())
+}
+
+func TestFailingBackupShowsInTheMetrics(t *testing.T) {
+	t.Parallel()
+	backups := filepath.Join(t.TempDir(), "backups")
+	p := start(t, unchanged, t.TempDir(), "", "-backups", backups, "-backup-every", "200ms")
+	require.Eventually(t, func() bool { return os.RemoveAll(backups) == nil }, time.Minute, time.Millisecond)
+	p.waitForPage(p.admin+"/metrics", `mailer_backup_failing{.*} 1\n`)
+	require.NoError(t, os.Mkdir(backups, 0o700))
+	p.waitForPage(p.admin+"/metrics", `mailer_backup_failing{.*} 0\n`)
+}
+
 func TestDashboardIsOffWithoutAPassword(t *testing.T) {
 	t.Parallel()
-	p := start(t, t.TempDir(), "")
+	p := start(t, unchanged, t.TempDir(), "")
 	require.Contains(t, p.log.String(), "DASHBOARD_PASSWORD")
 	require.Regexp(t, "^404", get("anyone:@"+p.admin+"/queues/"))
 }
@@ -123,7 +196,7 @@ func TestDashboardIsOffWithoutAPassword(t *testing.T) {
 func TestBadStartEndsWithAClearError(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	running := start(t, dir, "")
+	running := start(t, unchanged, dir, "")
 	file := filepath.Join("mailer-data", "queues.db")
 	for name, tt := range map[string]struct {
 		args []string
@@ -139,17 +212,18 @@ func TestBadStartEndsWithAClearError(t *testing.T) {
 		"an argument":          {[]string{"serve"}, `"serve" is not a flag`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newProcess(t, dir, "", tt.args...)
+			p := newProcess(t, unchanged, dir, "", tt.args...)
 			require.Error(t, p.Run())
 			require.Contains(t, p.log.String(), tt.want)
 		})
 	}
 }
 
+// The first process finishes no job, so each job is either running or waiting at the kill.
 func TestKillLosesNoAcceptedJob(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	first := start(t, dir, "")
+	first := start(t, hangingHandlers, dir, "")
 	accepted := make(chan string)
 	var clients sync.WaitGroup
 	for client := range 8 {
@@ -177,11 +251,9 @@ func TestKillLosesNoAcceptedJob(t *testing.T) {
 	require.GreaterOrEqual(t, len(recipients), 100, first.log.String())
 	first.Wait()
 
-	second := start(t, dir, "")
+	second := start(t, unchanged, dir, "")
 	for _, to := range recipients {
-		if quoted := fmt.Sprintf("%q", to); !strings.Contains(first.log.String(), quoted) {
-			second.waitForLog(quoted)
-		}
+		second.waitForLog(fmt.Sprintf("%q", to))
 	}
 }
 
@@ -191,7 +263,7 @@ func TestSIGTERMEndsTheServiceEvenIfAClientHangs(t *testing.T) {
 	}
 	t.Parallel()
 	dir := t.TempDir()
-	p := start(t, dir, "")
+	p := start(t, unchanged, dir, "")
 	// begin sends the header of a request, and waits until the handler asks for the body.
 	begin := func(body string) net.Conn {
 		conn, err := net.Dial("tcp", p.public)
@@ -220,5 +292,6 @@ func TestSIGTERMEndsTheServiceEvenIfAClientHangs(t *testing.T) {
 		require.Regexp(t, "^200", answer)
 	}
 	require.NoError(t, p.Wait(), p.log.String())
+	require.GreaterOrEqual(t, time.Since(signalled), requestGrace, "a running request must get its time")
 	require.NoFileExists(t, filepath.Join(dir, "mailer-data", "queues.db-wal"), "the store is closed")
 }

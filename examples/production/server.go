@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// maxRequest limits the header of a request and the form of POST /welcome, in bytes. It keeps a job
-// well below the 1 MiB that a queue accepts.
+// maxRequest limits the header of any request and the body of a request to -addr, in bytes. It
+// keeps a job well below the 1 MiB that a queue accepts.
 const maxRequest = 64 << 10
 
 // serve starts an HTTP server in the background.

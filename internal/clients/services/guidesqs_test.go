@@ -34,7 +34,7 @@ func chooseQueue(ctx context.Context, where string) (jobs, dead pubsub.Queue, do
 		client := sqs.NewFromConfig(cfg)
 		return awssqs.NewQueue(client, where), awssqs.NewQueue(client, where+"-dead"), nothingToClose, nil
 	}
-	store, err := durable.Open(where, durable.Options{})
+	store, err := durable.Open(where, durable.Options{BodyCache: 64 << 20})
 	if err != nil {
 		return nil, nil, nil, err
 	}

@@ -39,6 +39,25 @@ func codeBlock(t *testing.T, page, start string) string {
 	return string(match[1])
 }
 
+// replaceEach replaces each key of changes, which the code must contain, by its value.
+func replaceEach(t *testing.T, code string, changes map[string]string) string {
+	for old, replacement := range changes {
+		require.Contains(t, code, old)
+		code = strings.ReplaceAll(code, old, replacement)
+	}
+	return code
+}
+
+// importsInComments returns the start of an import block, with the packages that the comments of a
+// code block name.
+func importsInComments(block string) string {
+	imports := "import ("
+	for _, comment := range regexp.MustCompile(`// (.*)`).FindAllStringSubmatch(block, -1) {
+		imports += fmt.Sprintf("%q;", comment[1])
+	}
+	return imports
+}
+
 // Tests replace these parts of the program.
 const (
 	itsAddress = "localhost:8080"
@@ -50,11 +69,7 @@ func buildFirstService(t *testing.T, changes map[string]string) firstService {
 	if testing.Short() {
 		t.Skip("builds a program")
 	}
-	program := codeBlock(t, "services.md", "package main")
-	for old, replacement := range changes {
-		require.Contains(t, program, old)
-		program = strings.ReplaceAll(program, old, replacement)
-	}
+	program := replaceEach(t, codeBlock(t, "services.md", "package main"), changes)
 	s := firstService{t, t.TempDir()}
 	source := filepath.Join(s.dir, "main.go")
 	require.NoError(t, os.WriteFile(source, []byte(program), 0o666))
@@ -163,10 +178,7 @@ func TestFirstServiceWithTheLinesForMonitoring(t *testing.T) {
 	dashboard := regexp.MustCompile(`.*Outboxes:.*`).ReplaceAllString(codeBlock(t, "monitoring.md", "page.Record"), "")
 	provider := codeBlock(t, "monitoring.md", "exporter,")
 	telemetry := codeBlock(t, "monitoring.md", "var telemetry")
-	imports := `import ("github.com/memsqs/memsqs/otelmemsqs"`
-	for _, comment := range regexp.MustCompile(`// (.*)`).FindAllStringSubmatch(provider, -1) {
-		imports += fmt.Sprintf("; %q", comment[1])
-	}
+	imports := importsInComments(provider) + `"github.com/memsqs/memsqs/otelmemsqs"`
 	url := buildFirstService(t, map[string]string{
 		"import (": imports,
 		`http.Handle("POST /welcome", welcome(jobs))`:                                  provider + telemetry,
@@ -195,7 +207,7 @@ func TestFirstServiceWithAChoiceOfQueue(t *testing.T) {
 	s := buildFirstService(t, map[string]string{
 		"import (": `import ("github.com/memsqs/memsqs/otelmemsqs"; "github.com/memsqs/memsqs/awssqs"
 			"github.com/aws/aws-sdk-go-v2/config"; "github.com/aws/aws-sdk-go-v2/service/sqs"`,
-		"func main() {": codeBlock(t, "amazon-sqs.md", "func chooseQueue") + "func main() {",
+		"func main() {": codeBlock(t, "amazon-sqs.md", "func chooseQueue(") + "func main() {",
 		"defer store.Close()\n\tjobs, dead, err := openQueues(store.Queue)": "defer done()",
 		opens: `jobs, dead, done, err := chooseQueue(ctx, "queues.db")`,
 

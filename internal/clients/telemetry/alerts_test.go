@@ -96,7 +96,7 @@ func TestAlerts(t *testing.T) {
 		own := []string{"OutboxIsStuck not-running", "OutboxIsStuck", "OutboxHasRefusedRows small", "SendsFail unreachable"}
 		fired := slices.Concat(fired, own, []string{"NewDeadLetters mail", "NewDeadLetters sms.fifo", "QueueIsFull full"})
 		check(t, program, fired, slices.Concat(lasting, own))
-		tested := append(fired, "ServiceIsDown") // by TestIncidents
+		tested := append(fired, "ServiceIsDown", "BackupsFail") // by TestIncidents
 		for _, rule := range submatches(`alert: (\w+)`, alertingRules(t)) {
 			require.Contains(t, strings.Join(tested, " "), rule, "the rule has no test")
 		}

@@ -21,9 +21,10 @@ import (
 type target struct {
 	*service
 	*recording
-	path        string
-	pod         string
-	unreachable bool // scrapes fail
+	path          string
+	pod           string
+	unreachable   bool // scrapes fail
+	backupFailing int  // the value of the gauge in examples/production
 
 	store      *durable.Store
 	jobs, dead *memsqs.Queue
@@ -60,7 +61,8 @@ func (s *target) pass(minutes int, alerts ...string) {
 		if s.unreachable {
 			s.add("")
 		} else {
-			s.add(strings.ReplaceAll(scrape(s.exporter), "{", fmt.Sprintf("{instance=%q,pod=%[1]q,", s.pod)))
+			metrics := scrape(s.exporter) + fmt.Sprintf("mailer_backup_failing{} %d\n", s.backupFailing)
+			s.add(strings.ReplaceAll(metrics, "{", fmt.Sprintf("{instance=%q,pod=%[1]q,", s.pod)))
 		}
 	}
 	s.expect(firedInTheLast(minutes), alerts...)
@@ -117,6 +119,7 @@ func TestIncidents(t *testing.T) {
 		newDead   = "NewDeadLetters jobs"
 		deadGrew  = "NewDeadLetters jobs-dead"
 		deadWait  = "DeadLettersWait jobs-dead"
+		backups   = "BackupsFail"
 	)
 	for name, incident := range map[string]func(*target){
 		"single refusals": func(s *target) {
@@ -188,6 +191,31 @@ func TestIncidents(t *testing.T) {
 			s.passUnseen(5)
 			s.passUnseen(1, down)
 			s.restart("a")
+			s.pass(15)
+		},
+		"backups keep failing, despite a failed scrape and a deploy": func(s *target) {
+			s.backupFailing = 1
+			s.pass(3)
+			s.passUnseen(1)
+			s.restart("b")
+			s.pass(4)
+			for range 10 {
+				s.pass(1, backups)
+			}
+			s.backupFailing = 0
+			s.pass(15)
+		},
+		"a slow retry cures a failed backup": func(s *target) {
+			s.backupFailing = 1
+			s.pass(5 + 3)
+			s.backupFailing = 0
+			s.pass(15)
+		},
+		"a deploy cures a failed backup": func(s *target) {
+			s.backupFailing = 1
+			s.pass(5)
+			s.restart("b")
+			s.backupFailing = 0
 			s.pass(15)
 		},
 		"losses just after a deploy": func(s *target) {

@@ -46,7 +46,7 @@ func (r *recording) add(metrics string) {
 	if metrics == "" {
 		up = `up{job="mailer"} 0`
 	}
-	for _, line := range append(submatches(`(?m)^((?:memsqs_|messaging_client_sent_).*)`, metrics), up) {
+	for _, line := range append(submatches(`(?m)^((?:memsqs_|mailer_|messaging_client_sent_).*)`, metrics), up) {
 		i := strings.LastIndexByte(line, ' ')
 		series := line[:i]
 		if r.samples[series] == nil {

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// A config holds the settings of the service.
-type config struct {
+// The settings of the service come from its flags and its environment.
+type settings struct {
 	addr, admin   string // the addresses of the two HTTP servers
 	data, backups string // folders
 	backupEvery   time.Duration
 	password      string // empty if the dashboard is off
 }
 
-// readConfig reads the command line and the environment.
-func readConfig() (cfg config, err error) {
+// readSettings reads the command line and the environment.
+func readSettings() (cfg settings, err error) {
 	flag.StringVar(&cfg.addr, "addr", "localhost:8080", "the `address` for POST /welcome")
 	flag.StringVar(&cfg.admin, "admin", "localhost:8081", "the `address` for probes and metrics, and for the dashboard if DASHBOARD_PASSWORD is set")
 	flag.StringVar(&cfg.data, "data", "mailer-data", "the `folder` for the queue file")
