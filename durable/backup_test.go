@@ -37,10 +37,10 @@ func TestFailedBackupLeavesNoFile(t *testing.T) {
 func TestBackupOfReplacedFileFails(t *testing.T) {
 	onlyLinux(t)
 	for name, script := range map[string]string{
-		"restored as in the guide": "mkdir replaced && mv queues.db* replaced/ && cp backup.db queues.db",
-		"overwritten":              "cp backup.db queues.db",
-		"removed":                  "rm queues.db",
-		"without its WAL":          "rm queues.db-wal",
+		"restored in a shell": "mkdir replaced && mv queues.db* replaced/ && cp backup.db queues.db",
+		"overwritten":         "cp backup.db queues.db",
+		"removed":             "rm queues.db",
+		"without its WAL":     "rm queues.db-wal",
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := newPath(t)

@@ -386,6 +386,92 @@ func TestRecipeBackupAndRestore(t *testing.T) {
 	}
 }
 
+// restoreScript returns the shell commands for a restore. They read backup.db, and write queues.db.
+func restoreScript(t *testing.T) string {
+	_, section, _ := strings.Cut(manual(t), "## Restore\n")
+	return codeBlocks(section, "sh")[0]
+}
+
+func TestRecipeRestoreInAShell(t *testing.T) {
+	// setUp makes a backup with the message "a", and returns a crashed store that has "b" too.
+	setUp := func(t *testing.T) (path, backup string) {
+		path = newPath(t)
+		backup = filepath.Join(t.TempDir(), "last night.db")
+		s, q := openOrders(t, path, Options{})
+		send(t, q, "a")
+		require.NoError(t, s.Backup(t.Context(), backup))
+		send(t, q, "b")
+		return crash(t, path), backup
+	}
+	// restore runs the script as an interactive shell does, which goes on after an error.
+	restore := func(t *testing.T, backup, path string) string {
+		script := strings.NewReplacer(
+			"backup=backup.db\n", "backup='"+backup+"'\n",
+			"data=.\n", "data='"+filepath.Dir(path)+"'\n",
+		).Replace(restoreScript(t))
+		return shell(t, newPath(t), "set +e\n"+script+"echo status $?")
+	}
+	requireBodies := func(t *testing.T, path string, want ...string) {
+		s, q := openOrders(t, path, Options{})
+		require.Equal(t, want, bodies(receive(t, q)))
+		require.NoError(t, s.Close())
+	}
+
+	for name, path := range map[string]string{
+		"an empty volume":  newPath(t),
+		"a missing folder": filepath.Join(t.TempDir(), "new volume", "queues.db"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, backup := setUp(t)
+			require.Equal(t, "status 0\n", restore(t, backup, path))
+			requireBodies(t, path, "a")
+		})
+	}
+	t.Run("twice", func(t *testing.T) {
+		path, backup := setUp(t)
+		for range 2 {
+			require.Equal(t, "status 0\n", restore(t, backup, path))
+			requireBodies(t, path, "a")
+		}
+		replaced, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "replaced-*", "queues.db"))
+		var counts []int
+		for _, old := range replaced {
+			_, q := openOrders(t, old, Options{})
+			counts = append(counts, q.Stats().Messages)
+		}
+		require.ElementsMatch(t, []int{2, 1}, counts, "each restore keeps the files that it replaces")
+	})
+	t.Run("a mistyped backup", func(t *testing.T) {
+		path, backup := setUp(t)
+		require.NotContains(t, restore(t, backup+"x", path), "status 0")
+		requireBodies(t, path, "a", "b")
+	})
+}
+
+func TestRestoredMessagesInFlightCountAsAfterACrash(t *testing.T) {
+	open := func(path string) (s *Store, q, dead memsqs.AnyQueue) {
+		s, dead = openOrders(t, path, Options{})
+		return s, openIn(t, s, memsqs.Config{Name: "jobs", DeadLetterQueue: dead, MaxReceiveCount: 2}), dead
+	}
+	s, q, _ := open(newPath(t))
+	send(t, q, "last attempt")
+	require.NoError(t, q.ChangeVisibility(t.Context(), receive(t, q)[0].ReceiptHandle, 0))
+	send(t, q, "a", "b")
+	require.Len(t, receive(t, q), 3)
+	backup, path := newPath(t), newPath(t)
+	require.NoError(t, s.Backup(t.Context(), backup))
+	require.NoError(t, Restore(t.Context(), backup, path))
+
+	_, q, dead := open(path)
+	for range 2 {
+		msgs := receive(t, q)
+		require.Len(t, msgs, 1)
+		require.NoError(t, q.Delete(t.Context(), msgs[0].ReceiptHandle))
+	}
+	require.Empty(t, receive(t, q))
+	require.Equal(t, []string{"last attempt"}, bodies(receive(t, dead)))
+}
+
 // The second sqlite3 of the recipe succeeds even if the dump ends early, or is empty.
 func TestRecipeDumpThatFailsKeepsTheOldBackup(t *testing.T) {
 	for name, dump := range map[string]string{"empty": "true", "cut short": "sqlite3 queues.db .dump | sed '$d'"} {
