@@ -89,6 +89,33 @@ func TestDroppedStoreWritesItsLastChanges(t *testing.T) {
 	})
 }
 
+func TestEachSyncIntervalWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		_, q := openOrders(t, path, Options{SyncInterval: time.Second})
+		for sent := 1; sent <= 3; sent++ {
+			send(t, q, "a")
+			time.Sleep(2 * time.Second)
+			_, found := openOrders(t, crash(t, path), Options{})
+			require.Equal(t, sent, found.Stats().Messages)
+		}
+	})
+}
+
+// After a purge, the timer for kept messages finds its store and its queue, but not its keeper.
+func TestTimerOfPurgedKeptMessagesDoesNothing(t *testing.T) {
+	clock := memsqs.NewManualClock(sampleTime.Add(5 * day))
+	s := openStore(t, oldBacklog(t, 1), Options{noSync: true})
+	q := openIn(t, s, memsqs.Config{Name: "jobs", Clock: clock})
+	require.Equal(t, 1, s.Queues()[0].Expired)
+	keeper := weak.Make(s.queues["jobs"].keeper)
+	require.NoError(t, q.Purge(t.Context()))
+	runtime.GC()
+	require.True(t, keeper.Value() == nil, "the list of kept messages is in memory")
+	clock.Advance(2 * uptimeStep)
+	require.NoError(t, s.Err())
+}
+
 // A queue keeps its store in memory, so the store goes on counting the uptime.
 func TestKeptMessageEndsIfTheProgramKeepsOnlyTheQueue(t *testing.T) {
 	clock := memsqs.NewManualClock(sampleTime.Add(5 * day))
