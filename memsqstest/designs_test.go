@@ -21,7 +21,7 @@ var runs = flag.Int("runs", 0, "how often TestDesigns checks each consumer, with
 // fullSize reports whether long trials run at their full size.
 func fullSize() bool { return os.Getenv("MEMSQS_CI") != "" && !testing.Short() }
 
-// Correct consumers get no false alarm.
+// Correct consumers get no false alarm. These are the designs that family_test.go does not generate.
 func TestDesigns(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -30,11 +30,9 @@ func TestDesigns(t *testing.T) {
 		run  func(context.Context, *memsqstest.Env) error
 	}{
 		{"heartbeats for batches", options{Heartbeats: true}, mutant("").run},
-		{"a short grace period", options{GracefulStop: true}, shortGrace},
 		{"pool", poolPromises, mutant("").runPool},
 		{"pubsub", options{Once: true, Order: true, Heartbeats: true, Concurrent: true, GracefulStop: true, Recovers: true, Strict: true}, consumer()},
 		{"pubsub, FIFO", options{QueueName: "a.fifo", Order: true, Strict: true}, consumer()},
-		{"workers with rare heartbeats", options{Order: true, Heartbeats: true, Concurrent: true}, workers},
 		{"buffer", options{}, buffered(100)},
 		{"buffer, FIFO", options{QueueName: "a.fifo"}, buffered(100)},
 		{"short polls, ends when idle", options{}, shortPolls},
@@ -66,23 +64,6 @@ func withHeartbeat(ctx context.Context, env *memsqstest.Env, m memsqs.Message, i
 	handle(ctx, env, m)
 }
 
-func workers(ctx context.Context, env *memsqstest.Env) error {
-	var all sync.WaitGroup
-	defer all.Wait()
-	for range 3 {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				if msgs, err := env.Queue.Receive(ctx, memsqs.ReceiveInput{WaitTime: longPoll.WaitTime}); err != nil {
-					pause(ctx, time.Second)
-				} else if len(msgs) > 0 {
-					withHeartbeat(context.WithoutCancel(ctx), env, msgs[0], 25*time.Second)
-				}
-			}
-		})
-	}
-	return nil
-}
-
 func buffered(size int) func(context.Context, *memsqstest.Env) error {
 	return func(ctx context.Context, env *memsqstest.Env) error {
 		buffer := make(chan memsqs.Message, size)
@@ -95,14 +76,6 @@ func buffered(size int) func(context.Context, *memsqstest.Env) error {
 		}
 		return nil
 	}
-}
-
-// shortGrace goes on with its batch after a stop, but only for a second.
-func shortGrace(ctx context.Context, env *memsqstest.Env) error {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
-	return loop{message: func(_ context.Context, env *memsqstest.Env, m memsqs.Message) { handle(work, env, m) }}.run(ctx, env)
 }
 
 func shortPolls(ctx context.Context, env *memsqstest.Env) error {

@@ -177,6 +177,11 @@ var (
 		cost: "a database that is down for seconds makes dead letters of good messages",
 		cure: "after a failure, leave the message hidden; SQS counts in whole seconds, so 500 milliseconds can become 0",
 	}
+	noSecondAttempt = &kind{
+		name: "no second attempt",
+		cost: "one temporary error makes a dead letter of a good message",
+		cure: `if you skip the ids that are being handled, clear an id after a failure too, with defer; if you make one attempt on purpose, add "single failure" to Skip`,
+	}
 	growingPause = &kind{
 		name: "pause grows",
 		cost: "messages wait long after SQS has recovered",

@@ -51,6 +51,9 @@ func (p *profile) learn(first outcome) {
 	}
 }
 
+// neverStops reports whether the consumer's stop has hung even in the first scenario.
+func (p *profile) neverStops() bool { return slices.Contains(p.knownFaults, hangingStop) }
+
 // whySkip returns the reason why a scenario does not run, or "" if it runs.
 func (p *profile) whySkip(s *scenario) string {
 	if p.skips(s) {

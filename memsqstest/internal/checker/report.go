@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,6 +17,7 @@ type outcome struct {
 	slips         []string // one-line warnings, most of them from Queue.SlipWarnings
 	hopeless      bool     // the trial has found a fault whose kind sets endsCheck
 	waitsForMutex bool     // a mutex of the consumer has stopped the clock, and ended the trial
+	stillRuns     bool     // the consumer has not returned, because its stop hangs or its bubble is stuck
 	traits        traits
 	log           string // the queue's log, as it was at the latest fault
 }
@@ -24,6 +26,14 @@ func (o outcome) describe(f finding) string {
 	cure := cmp.Or(o.scenario.cures[f.kind], f.kind.cure)
 	return fmt.Sprintf("%s\nscenario: %s\nhappened: %s\ncost:     %s\ncure:     %s",
 		f.kind.name, o.scenario.about, f.happened, f.kind.cost, cure)
+}
+
+// mayBeChance reports whether the trial has found a warning that can come by chance, and nothing
+// else.
+func (o outcome) mayBeChance() bool {
+	isCertain := func(w finding) bool { return !w.byChance }
+	foundMore := len(o.failures) > 0 || len(o.slips) > 0 || slices.ContainsFunc(o.warnings, isCertain)
+	return len(o.warnings) > 0 && !foundMore
 }
 
 // A reporter turns outcomes into test failures and warnings. One bug usually shows up in many

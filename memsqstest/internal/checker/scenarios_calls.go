@@ -108,12 +108,19 @@ func checkPauses(r *trial) {
 	if len(pauses) < 20 {
 		return
 	}
-	early := max(pauses[0], pauses[1])
+	early := r.queue.Trace.LongestOfFirstPauses(2)
 	late := slices.Sorted(slices.Values(pauses[10:]))
 	median := late[len(late)/2]
-	if median >= 2*time.Second && median > 4*early {
-		r.findings.warn(growingPause, "the pause after one failed receive grew from %s to %s, although receives succeeded in between", watch.Short(pauses[0]), watch.Short(median))
+	if median < 2*time.Second || median <= 4*early {
+		return
 	}
+	// Only jitter can make the early pauses that short by chance. Without jitter, a further play
+	// could hide the bug, because the consumer may keep its long pause from this one.
+	report := r.findings.warn
+	if hasJitter := late[0] < median/2; hasJitter {
+		report = r.findings.suspect
+	}
+	report(growingPause, "the pause after one failed receive grew from %s to %s, although receives succeeded in between", watch.Short(early), watch.Short(median))
 }
 
 var lostAnswer = &scenario{

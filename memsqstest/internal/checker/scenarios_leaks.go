@@ -160,7 +160,8 @@ func checkLeaks(r *trial, round func(*trial)) {
 	}
 	left := countWorkers(r)
 	if workers > 1 && left <= workers/2 {
-		r.findings.warn(endedWorkers, "%d handlers ran at a time before the failures, and %d after them", workers, left)
+		// If a hash of the random ids chooses the workers, both counts are random.
+		r.findings.suspect(endedWorkers, "%d handlers ran at a time before the failures, and %d after them", workers, left)
 	}
 }
 

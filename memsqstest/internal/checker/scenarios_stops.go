@@ -216,7 +216,13 @@ func undeleted(r *trial, p *Process) string {
 		return ""
 	}
 	for _, t := range r.tasks.snapshot() {
-		if t.state.successes > 0 && !r.queue.Log.WasDeleted(t.messageID, state.returnedAt) {
+		if t.state.successes == 0 || r.queue.Log.WasDeleted(t.messageID, state.returnedAt) {
+			continue
+		}
+		// A grace period can outlast the visibility timeout, after which a FIFO queue refuses the
+		// delete. That is no excuse if the consumer itself has released the message.
+		refused := r.queue.Trace.DeleteExpired(t.messageID) && r.queue.Log.TimedOut(t.messageID)
+		if !refused {
 			return t.messageID
 		}
 	}
@@ -235,10 +241,13 @@ func stopDuringPause(r *trial) {
 	if p == nil || p.hasReturned() {
 		return
 	}
+	stop := time.Now()
 	stoppedAt := r.queue.Log.Elapsed()
 	restartWithRepair(r, repair)
 	took := p.state().returnedAt - stoppedAt
-	if took >= 10*time.Second {
+	// Other receive loops can still be in long polls, for which a shutdown may wait.
+	polling := r.queue.Trace.PollsEnded(stop).Sub(stop)
+	if took-polling >= 10*time.Second {
 		r.findings.warn(stopWaitsForPause, "after a failed receive, the consumer took %s to stop, although it had no messages", watch.Short(took))
 	}
 }

@@ -31,7 +31,7 @@ func (r *trial) stop() {
 	}
 	p := r.consumer.signalStop()
 	limit := r.pace.stop
-	if slices.Contains(r.profile.knownFaults, hangingStop) {
+	if r.profile.neverStops() {
 		limit = r.pace.settle
 	}
 	pollsEnded := time.Now()
@@ -130,8 +130,10 @@ func (r *trial) drain() {
 		}
 
 		// Receives and attempts count as progress only up to a limit, so that a consumer that
-		// retries for ever is still reported as stuck.
-		receives := min(int(stats.Received), 200+countedAttempts*total.tasks)
+		// retries for ever is still reported as stuck. Each copy that it sends for a retry needs a
+		// further receive.
+		copies := min(int(stats.Sent)-total.tasks, countedAttempts*total.tasks)
+		receives := min(int(stats.Received), 200+5*total.tasks+copies)
 		progress.set(receives + total.progress)
 		if limit := r.stuckAfter(); time.Since(progress.changed) > limit {
 			r.findings.fault(stuckQueue, "no progress for %s, with %d visible and %d hidden messages%s",

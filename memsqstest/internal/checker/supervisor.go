@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,6 +91,8 @@ type supervisor struct {
 	process   *Process   // the current process, or nil while the consumer is stopped
 	processes []*Process // all processes that the trial has started
 
+	running atomic.Int64 // the number of processes that have not returned
+
 	mu   sync.Mutex // guards exit
 	exit string     // describes the consumer's latest return that the trial did not ask for
 }
@@ -112,12 +115,14 @@ func (s *supervisor) start() {
 	s.process = p
 	s.processes = append(s.processes, p)
 	q.queue.Log.Note("the consumer starts")
+	s.running.Add(1)
 	go p.goroutines.Do(ctx, func(ctx context.Context) {
 		for s.runOnce(ctx, p) {
 			if !bubble.Sleep(ctx, s.restartAfter) {
 				break
 			}
 		}
+		s.running.Add(-1)
 		p.update(func(state *processState) {
 			state.returned = true
 			state.returnedAt = q.queue.Log.Elapsed()

@@ -18,7 +18,7 @@ func (c *Check) Reports(name string) (failures, warnings []string) {
 	o := c.try(c.t, firstMessage)
 	c.profile.learn(o)
 	if s := scenarios[i]; !s.first {
-		o = c.try(c.t, s)
+		o = c.confirm(c.t, s)
 	}
 	for _, f := range o.failures {
 		failures = append(failures, o.describe(f))

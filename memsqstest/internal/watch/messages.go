@@ -108,18 +108,31 @@ func (l *Log) WasDeleted(id string, at time.Duration) bool {
 // FirstLease returns when a message stopped being in flight after its first receive, and whether
 // that was because it was deleted. If the message is still in flight, end is in the future.
 func (l *Log) FirstLease(id string) (end time.Duration, deleted bool) {
+	end, cause := l.firstLease(id)
+	return end, cause == memsqs.EventDeleted
+}
+
+// TimedOut reports whether the first receive of a message has ended with its visibility timeout,
+// and not with a call of the program, such as a release.
+func (l *Log) TimedOut(id string) bool {
+	end, cause := l.firstLease(id)
+	return cause == eventTimedOut && 0 < end && end <= l.Elapsed()
+}
+
+// firstLease is like FirstLease, but returns the event that ends the lease.
+func (l *Log) firstLease(id string) (end time.Duration, cause memsqs.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.events {
 		switch {
 		case e.id != id || e.Event == memsqs.EventSent || e.Event == eventDuplicate:
 		case end > 0 && e.at >= end:
-			return end, false
+			return end, eventTimedOut
 		case e.due == 0:
-			return e.at, e.Event == memsqs.EventDeleted
+			return e.at, e.Event
 		default:
 			end = e.due
 		}
 	}
-	return end, false
+	return end, eventTimedOut
 }
