@@ -144,13 +144,15 @@ func TestRareDesignsPassStrict(t *testing.T) {
 			d.fifo = true
 			d.grace = time.Minute
 		},
-		"several loops with a fixed pause": func(d *design) { d.workers = 2 },
+		"several loops with a fixed pause": func(d *design) { d.workers = 4 },
 		"many loops that finish their polls": func(d *design) {
 			d.workers = 32
+			d.pause.jitter = 1 // spreads the polls over time
 			d.finishesPoll = true
 		},
 	} {
 		d := design{
+			seed:       1,
 			visibility: 30 * time.Second,
 			batch:      1,
 			wait:       20 * time.Second,

@@ -175,14 +175,15 @@ func TestPauseThatIsNeverResetGrows(t *testing.T) {
 }
 
 func TestStopMayWaitForAPollButNotForAPause(t *testing.T) {
+	const stagger = 300 * time.Millisecond // so that some loops still poll when others have failed
 	for name, tt := range map[string]struct {
 		pollers
 		report string
 	}{
-		"a poll":                {pollers{loops: 32, pauses: []int{1}, finishes: true}, ""},
-		"a poll and a clean-up": {pollers{loops: 32, pauses: []int{1}, finishes: true, cleanUp: 3 * time.Second}, ""},
+		"a poll":                {pollers{loops: 32, stagger: stagger, pauses: []int{5}, finishes: true}, ""},
+		"a poll and a clean-up": {pollers{loops: 32, stagger: stagger, pauses: []int{5}, finishes: true, cleanUp: 3 * time.Second}, ""},
 		"a pause":               {pollers{loops: 1, pauses: []int{15}, ignoresStop: true}, "^warning: stop waits for a pause"},
-		"a poll and a pause":    {pollers{loops: 32, pauses: []int{60}, finishes: true, ignoresStop: true}, "^warning: stop waits for a pause"},
+		"a poll and a pause":    {pollers{loops: 32, stagger: stagger, pauses: []int{60}, finishes: true, ignoresStop: true}, "^warning: stop waits for a pause"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			requireReport(t, tt.report, "long outage", options{Skip: []string{"twenty failures"}}, tt.run)
