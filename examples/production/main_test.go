@@ -172,8 +172,9 @@ func TestErrorOfAnyConsumerEndsTheService(t *testing.T) {
 	t.Parallel()
 	p := newProcess(t, brokenConsumer, t.TempDir(), "")
 	require.NoError(t, p.Start())
-	p.waitForLog("queue test.fifo: ")
+	p.waitForLog("Handler") // The error names the missing field.
 	require.Error(t, p.Wait())
+	require.Regexp(t, `queue test\.fifo: .*Handler`, p.log.String())
 }
 
 func TestFailingBackupShowsInTheMetrics(t *testing.T) {
