@@ -58,8 +58,6 @@ type backoff struct {
 	jitter      float64 // the largest part to take off; 1 is full jitter
 }
 
-func (b backoff) String() string { return fmt.Sprintf("%v..%v/%v", b.first, b.most, b.jitter) }
-
 func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
 // drawDesign returns a random design that is correct.
@@ -115,7 +113,7 @@ func (d design) options() options {
 }
 
 func (d design) check(t *testing.T) {
-	t.Logf("%#v", d)
+	t.Logf("%+v", d)
 	memsqstest.CheckConsumer(t, d.options(), d.consumer())
 }
 

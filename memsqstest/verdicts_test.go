@@ -79,6 +79,12 @@ func TestOnlyADeleteThatCameTooLateIsExcusedAtAStop(t *testing.T) {
 			}
 			env.Queue.Delete(ctx, m.ReceiptHandle)
 		}, forgets},
+		"refused after the consumer's own delay": {10 * time.Second, func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
+			if graceIsOver {
+				time.Sleep(30 * time.Second)
+			}
+			remove(env, m)
+		}, forgets},
 		"refused after the consumer's own release": {20 * time.Second, func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
 			if graceIsOver {
 				hide(context.Background(), env, m, 0)

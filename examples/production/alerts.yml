@@ -16,7 +16,7 @@ groups:
         for: 5m
 
       # Messages wait too long: receivers are too slow, fail, or do not run. Delays and backoffs count too, so choose a
-      # threshold above them, such as 1200 for the Backoff in jobs.go.
+      # threshold above them, such as 1200 for five attempts with the Backoff in jobs.go.
       # In a dead-letter queue, old messages are normal.
       - alert: QueueIsBehind
         expr: memsqs_queue_oldest_message_age_seconds{messaging_destination_name!~".*[-_](dead|dlq)([.]fifo)?"} > 300

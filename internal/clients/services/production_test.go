@@ -31,10 +31,13 @@ func buildExtendedExample(t *testing.T) string {
 	const readme = "../examples/production/README.md"
 	choice := codeBlock(t, "amazon-sqs.md", "func chooseQueues")
 	changes := map[string]map[string]string{
-		"jobs.go":    {"withDefaults(queueList{": "withDefaults(queueList{" + codeBlock(t, readme, "{")},
-		"main.go":    {`sender("jobs")`: `sender("mails.fifo")`, "openFile(": "chooseQueues("},
-		"store.go":   {"import (": importsInComments(choice), "// openFile opens": choice + "//"},
-		"welcome.go": {"mailJob.Send(r.Context(), jobs, mail)": strings.TrimSpace(codeBlock(t, readme, "mailJob.Send"))},
+		"jobs.go":  {"withDefaults(queueList{": "withDefaults(queueList{" + codeBlock(t, readme, "{")},
+		"main.go":  {`sender("jobs")`: `sender("mails.fifo")`, "openFile(": "chooseQueues("},
+		"store.go": {"import (": importsInComments(choice), "// openFile opens": choice + "//"},
+		"welcome.go": {
+			"jobs pubsub.Sender":                    "sender pubsub.Sender",
+			"mailJob.Send(r.Context(), jobs, mail)": strings.TrimSpace(codeBlock(t, readme, "mailJob.Send")),
+		},
 	}
 	dir := t.TempDir()
 	program := filepath.Join(dir, "mailer.exe")

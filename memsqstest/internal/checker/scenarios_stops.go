@@ -216,17 +216,21 @@ func undeleted(r *trial, p *Process) string {
 		return ""
 	}
 	for _, t := range r.tasks.snapshot() {
-		if t.state.successes == 0 || r.queue.Log.WasDeleted(t.messageID, state.returnedAt) {
-			continue
-		}
-		// A grace period can outlast the visibility timeout, after which a FIFO queue refuses the
-		// delete. That is no excuse if the consumer itself has released the message.
-		refused := r.queue.Trace.DeleteExpired(t.messageID) && r.queue.Log.TimedOut(t.messageID)
-		if !refused {
+		deleted := r.queue.Log.WasDeleted(t.messageID, state.returnedAt)
+		if t.state.successes > 0 && !deleted && !handledTooLate(r, t) {
 			return t.messageID
 		}
 	}
 	return ""
+}
+
+// handledTooLate reports whether the queue has refused a delete only because the handler has used
+// up the visibility timeout, as it can in a long grace period. A FIFO queue refuses such a delete. The
+// result is false if the consumer has caused the refusal, by releasing the message or by waiting.
+func handledTooLate(r *trial, t task) bool {
+	const timeToDelete = 5 * time.Second // a consumer may collect its deletes for that long
+	end, timedOut := r.queue.Log.FirstTimeout(t.messageID)
+	return timedOut && end <= t.state.handledAt+timeToDelete && r.queue.Trace.DeleteExpired(t.messageID)
 }
 
 // stopDuringPause stops the consumer just after several receives have failed, and starts it again.

@@ -112,11 +112,11 @@ func (l *Log) FirstLease(id string) (end time.Duration, deleted bool) {
 	return end, cause == memsqs.EventDeleted
 }
 
-// TimedOut reports whether the first receive of a message has ended with its visibility timeout,
+// FirstTimeout is like FirstLease, but reports whether the lease ends with the visibility timeout,
 // and not with a call of the program, such as a release.
-func (l *Log) TimedOut(id string) bool {
+func (l *Log) FirstTimeout(id string) (end time.Duration, timedOut bool) {
 	end, cause := l.firstLease(id)
-	return cause == eventTimedOut && 0 < end && end <= l.Elapsed()
+	return end, cause == eventTimedOut
 }
 
 // firstLease is like FirstLease, but returns the event that ends the lease.
