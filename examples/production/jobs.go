@@ -53,7 +53,7 @@ func withDefaults(queues queueList) queueList {
 		q.attempts = cmp.Or(q.attempts, 5)
 		c := &q.consumer
 		if c.Backoff == nil {
-			// Five attempts take 7.5 to 15 minutes, so a job is sure to survive an outage of 7.5.
+			// Five attempts take 7.5 to 15 minutes, so an outage of over 7.5 minutes can make dead letters.
 			c.Backoff = pubsub.Exponential(time.Minute, time.Hour)
 		}
 		c.HandlerTimeout = cmp.Or(c.HandlerTimeout, 5*time.Minute) // Frees the job of a handler that hangs.

@@ -224,9 +224,9 @@ func undeleted(r *trial, p *Process) string {
 	return ""
 }
 
-// handledTooLate reports whether the queue has refused a delete only because the handler has used
-// up the visibility timeout, as it can in a long grace period. A FIFO queue refuses such a delete. The
-// result is false if the consumer has caused the refusal, by releasing the message or by waiting.
+// handledTooLate reports whether a FIFO queue has refused a delete only because the handler has used
+// up the visibility timeout, as it can in a long grace period. It returns false if the consumer
+// has caused the refusal, by releasing the message or by waiting.
 func handledTooLate(r *trial, t task) bool {
 	const timeToDelete = 5 * time.Second // a consumer may collect its deletes for that long
 	end, timedOut := r.queue.Log.FirstTimeout(t.messageID)
