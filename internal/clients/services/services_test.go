@@ -43,6 +43,8 @@ func TestGuidesHaveThisCode(t *testing.T) {
 	for _, file := range files {
 		copies += read(file)
 	}
+	// production_test.go runs this block itself, because it compiles only inside the example.
+	copies += strings.ReplaceAll(codeBlock(t, "amazon-sqs.md", "func chooseQueues"), "\t", "")
 	for _, guide := range []struct{ page, pattern string }{
 		{"services.md", "```go\n((?:func|for _|deadMails).*?)```"},
 		{"services.md", "```go\npackage main\n.*?\n\\)\n\n(.*?)\nfunc run"}, // program_test.go runs the rest
