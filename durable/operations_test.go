@@ -404,12 +404,13 @@ func TestRecipeRestoreInAShell(t *testing.T) {
 		return crash(t, path), backup
 	}
 	// restore runs the script as an interactive shell does, which goes on after an error.
-	restore := func(t *testing.T, backup, path string) string {
+	// The shell first runs the given commands.
+	restore := func(t *testing.T, backup, path string, commands ...string) string {
 		script := strings.NewReplacer(
 			"backup=backup.db\n", "backup='"+backup+"'\n",
 			"data=.\n", "data='"+filepath.Dir(path)+"'\n",
 		).Replace(restoreScript(t))
-		return shell(t, newPath(t), "set +e\n"+script+"echo status $?")
+		return shell(t, newPath(t), strings.Join(append(commands, "set +e", script, "echo status $?"), "\n"))
 	}
 	requireBodies := func(t *testing.T, path string, want ...string) {
 		s, q := openOrders(t, path, Options{})
@@ -440,6 +441,16 @@ func TestRecipeRestoreInAShell(t *testing.T) {
 			counts = append(counts, q.Stats().Messages)
 		}
 		require.ElementsMatch(t, []int{2, 1}, counts, "each restore keeps the files that it replaces")
+	})
+	t.Run("no room for the copy", func(t *testing.T) {
+		onlyLinux(t)
+		path, backup := setUp(t)
+		files := filepath.Join(filepath.Dir(path), "*")
+		before, _ := filepath.Glob(files)
+		require.Contains(t, restore(t, backup, path, `trap "" XFSZ`, "ulimit -f 1"), "status 1")
+		after, _ := filepath.Glob(files)
+		require.Equal(t, before, after, "a partial copy would keep the volume full")
+		requireBodies(t, path, "a", "b")
 	})
 	t.Run("a mistyped backup", func(t *testing.T) {
 		path, backup := setUp(t)
