@@ -66,6 +66,43 @@ func TestConsumerMayRetryWithCopies(t *testing.T) {
 	}
 }
 
+// This consumer makes the 25 attempts that the guide allows as five messages with five receives each.
+func TestEachCopyMayBeReceivedFiveTimes(t *testing.T) {
+	run := oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		earlier, _ := strconv.Atoi(m.Attributes["copies"].StringValue)
+		parses := strings.Contains(m.Body, `"id"`) // without a call of Handle, only receives show progress
+		var err error
+		switch {
+		case parses && env.Handle(ctx, m.Body) == nil:
+		case m.ReceiveCount < 5:
+			hide(ctx, env, m, 30*time.Minute)
+			return
+		case earlier == 4:
+			err = env.Park(ctx, m.Body)
+		default:
+			_, err = env.Queue.Send(ctx, memsqs.SendInput{
+				Body:       m.Body,
+				Attributes: map[string]memsqs.Attribute{"copies": {DataType: "Number", StringValue: strconv.Itoa(earlier + 1)}},
+			})
+		}
+		if err == nil {
+			remove(env, m)
+		}
+	})
+	requireReport(t, "", "repeated failures", options{}, run)
+}
+
+func TestIgnoredCopyIsNoSecondAttempt(t *testing.T) {
+	seen := make(map[string]bool)
+	run := oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		if !seen[m.Body] {
+			seen[m.Body] = true
+			resender{attempts: 4}.settle(ctx, env, m)
+		}
+	})
+	requireReport(t, "^warning: no second attempt(?s).*received 6 times", "single failure", options{}, run)
+}
+
 func TestEndlessCopiesAreAStuckQueue(t *testing.T) {
 	for _, scenario := range []string{"poison message", "malformed body"} {
 		t.Run(scenario, func(t *testing.T) {

@@ -50,6 +50,14 @@ func TestOnlyADeleteThatCameTooLateIsExcusedAtAStop(t *testing.T) {
 			get(context.Background(), env.HTTPClient, env.QueueURL+query+url.QueryEscape(m.ReceiptHandle))
 		}
 	}
+	delayed := func(d time.Duration) remover {
+		return func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
+			if graceIsOver {
+				time.Sleep(d)
+			}
+			remove(env, m)
+		}
+	}
 	const (
 		entry   = "&DeleteMessageBatchRequestEntry.1."
 		forgets = "^warning: stop forgets finished work"
@@ -79,12 +87,9 @@ func TestOnlyADeleteThatCameTooLateIsExcusedAtAStop(t *testing.T) {
 			}
 			env.Queue.Delete(ctx, m.ReceiptHandle)
 		}, forgets},
-		"refused after the consumer's own delay": {10 * time.Second, func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
-			if graceIsOver {
-				time.Sleep(30 * time.Second)
-			}
-			remove(env, m)
-		}, forgets},
+		"refused after the consumer's own delay": {10 * time.Second, delayed(30 * time.Second), forgets},
+		"handled under 5s before the timeout":    {25 * time.Second, delayed(5 * time.Second), ""},
+		"handled over 5s before the timeout":     {24 * time.Second, delayed(6 * time.Second), forgets},
 		"refused after the consumer's own release": {20 * time.Second, func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
 			if graceIsOver {
 				hide(context.Background(), env, m, 0)
@@ -101,6 +106,35 @@ func TestOnlyADeleteThatCameTooLateIsExcusedAtAStop(t *testing.T) {
 				}
 			})
 			requireReport(t, tt.report, "stop after work", options{QueueName: "a.fifo", GracefulStop: true}, run)
+		})
+	}
+}
+
+func TestExpiredDeleteIsNotExcusedIfHeartbeatsArePromised(t *testing.T) {
+	for name, tt := range map[string]struct {
+		endsAtStop, promised bool
+		report               string
+	}{
+		"a broken promise": {true, true, "^warning: stop forgets finished work"},
+		"a kept promise":   {false, true, ""},
+		"no promise":       {true, false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+				work, cancel := withGrace(ctx, time.Minute)
+				defer cancel()
+				go func() {
+					for pause(work, 10*time.Second) {
+						if tt.endsAtStop && ctx.Err() != nil {
+							return
+						}
+						hide(work, env, m, 30*time.Second)
+					}
+				}()
+				handle(work, env, m)
+			})
+			opts := options{QueueName: "a.fifo", GracefulStop: true, Heartbeats: tt.promised}
+			requireReport(t, tt.report, "stop after work", opts, run)
 		})
 	}
 }
@@ -308,6 +342,82 @@ func skipsBusyIDs(clearsAfterFailure bool) func(context.Context, *memsqstest.Env
 
 func TestReceivesWithoutAttemptsOrCopiesAreAStuckQueue(t *testing.T) {
 	requireReport(t, "^stuck queue", "failed batch", options{VisibilityTimeout: time.Minute}, skipsBusyIDs(false))
+}
+
+func TestOneAttemptOnPurposeNeedsOnlyTheSkipOfTheGuide(t *testing.T) {
+	failed := make(map[string]bool)
+	triesOnce := loop{message: func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+		switch {
+		case failed[m.ID]:
+		case env.Handle(ctx, m.Body) == nil:
+			remove(env, m)
+		case ctx.Err() == nil:
+			failed[m.ID] = true
+		}
+	}}
+	for _, timeout := range []time.Duration{30 * time.Second, time.Minute} {
+		t.Run(timeout.String(), func(t *testing.T) {
+			opts := options{RequireHandle: true, Strict: true, VisibilityTimeout: timeout, Seeds: -1}
+			opts.Skip = []string{"failed batch", "unanswered call"} // a loop sets no deadlines
+			memsqstest.CheckConsumer(t, opts, triesOnce.run)
+		})
+	}
+}
+
+func TestMessageMayBeIgnoredUntilItsBackoffEnds(t *testing.T) {
+	for name, tt := range map[string]struct {
+		backoff, lock time.Duration
+		report        string
+	}{
+		"five minutes":       {5 * time.Minute, 5 * time.Minute, ""},
+		"eleven hours":       {11 * time.Hour, 11 * time.Hour, ""},
+		"beyond the backoff": {5 * time.Minute, time.Hour, "^warning: no second attempt"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lockedUntil := make(map[string]time.Time)
+			run := oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+				if time.Now().Before(lockedUntil[m.ID]) {
+					return
+				}
+				lockedUntil[m.ID] = time.Now().Add(tt.lock)
+				if !handle(ctx, env, m) {
+					hide(ctx, env, m, tt.backoff)
+				}
+			})
+			requireReport(t, tt.report, "single failure", options{}, run)
+		})
+	}
+}
+
+func TestConsumerMayExitWhenIdleDuringItsBackoff(t *testing.T) {
+	const idle = 5 * time.Minute
+	run := func(ctx context.Context, env *memsqstest.Env) error {
+		ctx, exit := context.WithCancel(ctx)
+		timer := time.AfterFunc(idle, exit)
+		defer timer.Stop()
+		return oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+			timer.Reset(idle)
+			if !handle(ctx, env, m) {
+				hide(ctx, env, m, 3*idle)
+			}
+		})(ctx, env)
+	}
+	requireReport(t, "", "single failure", options{}, run)
+}
+
+func TestMessageMayBeParkedAtItsSecondReceive(t *testing.T) {
+	for parksAt, report := range map[int]string{2: "", 3: "^warning: no second attempt"} {
+		t.Run(fmt.Sprint("receive ", parksAt), func(t *testing.T) {
+			run := oneByOne(func(ctx context.Context, env *memsqstest.Env, m memsqs.Message) {
+				if m.ReceiveCount == 1 {
+					handle(ctx, env, m)
+				} else if m.ReceiveCount == parksAt && env.Park(ctx, m.Body) == nil {
+					remove(env, m)
+				}
+			})
+			requireReport(t, report, "single failure", options{}, run)
+		})
+	}
 }
 
 func TestFinalScenariosEndWithAStopThatHangs(t *testing.T) {
