@@ -51,7 +51,7 @@
 //	GET  /_memsqs/stats?queue=NAME        returns the statistics of a queue
 //	GET  /metrics                         returns the metrics of all queues for Prometheus
 //
-// The fail route has these parameters:
+// A failure applies to all queues, so the fail route ignores queue=NAME. It has these parameters:
 //
 //   - operation names the operation that fails. Without it, all operations fail.
 //   - count is the number of calls that fail. Without it, calls fail until the next reset.

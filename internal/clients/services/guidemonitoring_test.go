@@ -12,7 +12,6 @@ import (
 	"github.com/memsqs/memsqs/pubsub"
 )
 
-// ready is the readiness probe of examples/production, for a single Consumer in process.
 func ready(c *pubsub.Consumer) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		h := c.Health()

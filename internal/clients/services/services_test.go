@@ -50,7 +50,7 @@ func TestGuidesHaveThisCode(t *testing.T) {
 		{"services.md", "```go\npackage main\n.*?\n\\)\n\n(.*?)\nfunc run"}, // program_test.go runs the rest
 		{"amazon-sqs.md", "```go\n((?:func|type) .*?)```"},                  // program_test.go runs the rest
 		{"lambda.md", "```go\n(.*?)```"},
-		{"monitoring.md", "```go\n(stats, .*?)```"}, // program_test.go runs the rest
+		{"monitoring.md", "```go\n((?:func|stats,) .*?)```"}, // program_test.go runs the rest
 		{"outbox.md", "```go\n((?:func|const|db,|box,|later|inTime,) .*?)```"},
 		{"recipes.md", "```go\n(.*?)```"},
 		{"queues.md", "```go\n(func .*?)```"},
