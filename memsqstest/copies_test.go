@@ -75,13 +75,14 @@ func TestEachCopyMayBeReceivedFiveTimes(t *testing.T) {
 		switch {
 		case parses && env.Handle(ctx, m.Body) == nil:
 		case m.ReceiveCount < 5:
-			hide(ctx, env, m, 30*time.Minute)
+			hide(ctx, env, m, time.Hour)
 			return
 		case earlier == 4:
 			err = env.Park(ctx, m.Body)
 		default:
 			_, err = env.Queue.Send(ctx, memsqs.SendInput{
 				Body:       m.Body,
+				Delay:      new(15 * time.Minute),
 				Attributes: map[string]memsqs.Attribute{"copies": {DataType: "Number", StringValue: strconv.Itoa(earlier + 1)}},
 			})
 		}

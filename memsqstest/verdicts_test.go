@@ -88,6 +88,7 @@ func TestOnlyADeleteThatCameTooLateIsExcusedAtAStop(t *testing.T) {
 			env.Queue.Delete(ctx, m.ReceiptHandle)
 		}, forgets},
 		"refused after the consumer's own delay": {10 * time.Second, delayed(30 * time.Second), forgets},
+		"made under 5s after the timeout":        {29 * time.Second, delayed(5 * time.Second), ""},
 		"handled under 5s before the timeout":    {25 * time.Second, delayed(5 * time.Second), ""},
 		"handled over 5s before the timeout":     {24 * time.Second, delayed(6 * time.Second), forgets},
 		"refused after the consumer's own release": {20 * time.Second, func(env *memsqstest.Env, m memsqs.Message, graceIsOver bool) {
