@@ -207,7 +207,7 @@ func TestInstrumentWithoutHandler(t *testing.T) {
 	require.ErrorIs(t, c.Drain(t.Context()), memsqs.ErrMissingParameter)
 }
 
-// A Batch handler still gets batches, each dead letter counts, and the program's hook still fires.
+// InBatches still gets batches, each dead letter counts, and the program's hook still fires.
 func TestDeadLettersOfBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, memsqs.Config{})
@@ -215,7 +215,7 @@ func TestDeadLettersOfBatch(t *testing.T) {
 		require.NoError(t, err)
 		var batches, hooked atomic.Int64
 		c := pubsub.Consumer{Queue: q, DeadLetterQueue: newQueue(t, memsqs.Config{}), MaxReceiveCount: 1}
-		c.Handler = pubsub.Batch(2, time.Second, func(context.Context, []memsqs.Message) error {
+		c.Handler = pubsub.InBatches(2, time.Second, func(context.Context, []memsqs.Message) error {
 			batches.Add(1)
 			return errors.New("no stock")
 		})

@@ -45,7 +45,7 @@ func TestDeadlineDoesNotMoveInABatch(t *testing.T) {
 			q := newQueue(t, memsqs.Config{})
 			send(t, q, "a")
 			j := newJournal()
-			batch := pubsub.Batch(10, time.Hour, func(ctx context.Context, _ []memsqs.Message) error {
+			batch := pubsub.InBatches(10, time.Hour, func(ctx context.Context, _ []memsqs.Message) error {
 				j.add("begins")
 				<-ctx.Done()
 				j.add("ends")
@@ -71,7 +71,7 @@ func TestHandlerKnowsItsQueue(t *testing.T) {
 		send(t, q, "a", "b")
 		name := pubsub.QueueOf(t.Context()).Name()
 		require.Empty(t, name)
-		runFor(t, &pubsub.Consumer{Queue: q, Handler: pubsub.Batch(2, time.Second, func(ctx context.Context, _ []memsqs.Message) error {
+		runFor(t, &pubsub.Consumer{Queue: q, Handler: pubsub.InBatches(2, time.Second, func(ctx context.Context, _ []memsqs.Message) error {
 			name = pubsub.QueueOf(ctx).Name()
 			return nil
 		})}, time.Minute)

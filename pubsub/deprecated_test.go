@@ -2,6 +2,7 @@ package pubsub_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,4 +56,29 @@ func TestFillCalls(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int{10, 3}, q.sizes())
 	require.Equal(t, append(numbered(8), "m9", "m8", "m10", "m11"), bodies(inner))
+}
+
+func TestDeprecatedBatchReadsTheIndexesOfABatchError(t *testing.T) {
+	second := &memsqs.BatchError{Failed: map[int]error{1: errThrottled}}
+	wrapped := fmt.Errorf("forwarding: %w", second)
+	for name, tt := range map[string]struct{ result, first, second error }{
+		"success":              {nil, nil, nil},
+		"a plain error":        {errThrottled, errThrottled, errThrottled},
+		"a BatchError":         {second, nil, errThrottled},
+		"a wrapped BatchError": {wrapped, wrapped, wrapped},
+		"an empty BatchError":  {new(memsqs.BatchError), nil, nil},
+		"a nil BatchError":     {(*memsqs.BatchError)(nil), nil, nil},
+		"FailOnly":             {pubsub.FailOnly(second.Failed), nil, errThrottled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				handler := pubsub.Batch(2, time.Hour, func(context.Context, []memsqs.Message) error { return tt.result })
+				first := make(chan error, 1)
+				go func() { first <- handler(t.Context(), memsqs.Message{}) }()
+				synctest.Wait()
+				require.Equal(t, tt.second, handler(t.Context(), memsqs.Message{}))
+				require.Equal(t, tt.first, <-first)
+			})
+		})
+	}
 }

@@ -110,13 +110,13 @@ func TestDiscardTakesOnlyTheFailedMessagesOfABatch(t *testing.T) {
 		q := newQueue(t, memsqs.Config{})
 		send(t, q, "a", "b", "c")
 		c, j, _ := discarding(q, 2)
-		c.Handler = pubsub.Batch(3, time.Second, func(_ context.Context, msgs []memsqs.Message) error {
+		c.Handler = pubsub.InBatches(3, time.Second, func(_ context.Context, msgs []memsqs.Message) error {
 			errs := map[string]error{"a": pubsub.Permanent(errThrottled), "b": errThrottled}
 			failed := make(map[int]error)
 			for i, m := range msgs {
 				failed[i] = errs[m.Body]
 			}
-			return &memsqs.BatchError{Failed: failed}
+			return pubsub.FailOnly(failed)
 		})
 		runFor(t, c, time.Minute)
 		require.Equal(t, []string{"0 deadLettered a: throttled", "2 deadLettered b: throttled"}, j.of("deadLettered"))

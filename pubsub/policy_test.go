@@ -234,8 +234,8 @@ func TestOnlyEndlessRetriesAreNamed(t *testing.T) {
 		"RetryAfter": {func(_ *memsqs.Config, c *pubsub.Consumer, _ *memsqs.Queue) {
 			c.Handler = failWith(pubsub.RetryAfter(time.Hour, nil))
 		}, 1},
-		"Batch": {func(_ *memsqs.Config, c *pubsub.Consumer, _ *memsqs.Queue) {
-			c.Handler = pubsub.Batch(10, time.Second, failBatch)
+		"InBatches": {func(_ *memsqs.Config, c *pubsub.Consumer, _ *memsqs.Queue) {
+			c.Handler = pubsub.InBatches(10, time.Second, failBatch)
 		}, 1},
 		"interrupted by a stop": {func(_ *memsqs.Config, c *pubsub.Consumer, _ *memsqs.Queue) {
 			c.Handler = newJournal().waiter(errNo)

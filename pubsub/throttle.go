@@ -8,7 +8,7 @@ import (
 
 // A Rate is a rate limit for a [Consumer]: a number of messages per period. For example,
 // Rate{Messages: 100, Per: time.Minute} lets 100 handlers start in any minute. A Rate counts
-// messages, even if a [Batch] handles many of them in one call.
+// messages, even if [InBatches] handles many of them in one call.
 type Rate struct {
 	Messages int
 	Per      time.Duration // the length of the period; zero means one second

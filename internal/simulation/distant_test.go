@@ -108,13 +108,13 @@ func TestDistantConsumer(t *testing.T) {
 		{"handlers of 50 ms, Prefetch", load{0, 50 * ms, 4 * s, 0}, 20, false, 195, 0.22},
 		{"100 FIFO groups", load{100, 50 * ms, 2 * s, 0}, 0, false, 135, 1.45},
 		{"100 FIFO groups, Prefetch", load{100, 50 * ms, 2 * s, 0}, 20, false, 195, 1.35},
-		{"one FIFO group, Batch of 5 s", load{1, ms, 20 * s, 0}, 0, true, 35, 2.1},
+		{"one FIFO group, batch of 5 s", load{1, ms, 20 * s, 0}, 0, true, 35, 2.1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			rate, cost := tt.measure(t, func(ctx context.Context, q pubsub.Receiver, handle handler) {
 				c := pubsub.Consumer{Queue: q, Handler: handle, Prefetch: tt.prefetch}
 				if tt.batch {
-					c.Handler = pubsub.Batch(10, 5*s, func(ctx context.Context, msgs []memsqs.Message) error { return handle(ctx, msgs[0]) })
+					c.Handler = pubsub.InBatches(10, 5*s, func(ctx context.Context, msgs []memsqs.Message) error { return handle(ctx, msgs[0]) })
 				}
 				if err := c.Run(ctx); err != nil {
 					t.Error(err)

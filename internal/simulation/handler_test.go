@@ -33,7 +33,7 @@ type result struct {
 func (l *life) handler() func(context.Context, memsqs.Message) error {
 	next := func(ctx context.Context, m memsqs.Message) error { return l.handle(ctx, []memsqs.Message{m}) }
 	if l.batchSize > 0 {
-		next = pubsub.Batch(l.batchSize, l.batchWait, l.handle)
+		next = pubsub.InBatches(l.batchSize, l.batchWait, l.handle)
 	}
 	return func(ctx context.Context, m memsqs.Message) error {
 		l.update(m, "enters", func(d *delivery) { d.entered = l.w.now() })
@@ -110,7 +110,7 @@ func (l *life) handle(ctx context.Context, msgs []memsqs.Message) error {
 		}
 	}
 	if l.batchSize > 0 && len(batch.Failed) > 0 && d.oneIn(4) { // all fail, and no verdict counts
-		return pick(d, fmt.Errorf("insert: %w", batch), errors.Join(batch.Unwrap()...))
+		return pick(d, error(batch), fmt.Errorf("insert: %w", pubsub.FailOnly(batch.Failed)), errors.Join(batch.Unwrap()...))
 	}
 	for i, m := range msgs {
 		report(m, results[i])
@@ -118,5 +118,5 @@ func (l *life) handle(ctx context.Context, msgs []memsqs.Message) error {
 	if l.batchSize == 0 {
 		return batch.Failed[0]
 	}
-	return batch
+	return pubsub.FailOnly(batch.Failed)
 }

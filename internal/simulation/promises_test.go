@@ -168,7 +168,7 @@ func (d *delivery) pressed(t time.Duration) bool {
 	return t >= d.life.stopped || t >= end-min((end-d.taken)/2, max(d.life.timeout, 10*time.Minute))
 }
 
-// collected reports whether the wait of a Batch can end at t.
+// collected reports whether the wait of a batch can end at t.
 func (d *delivery) collected(t time.Duration) bool {
 	l, w := d.life, d.life.w
 	old := t+w.slack()+w.clockSteps() >= d.message.sent+l.batchWait

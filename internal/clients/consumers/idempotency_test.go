@@ -239,7 +239,7 @@ func TestCopyReachesAHandlerThatObeysItsContext(t *testing.T) {
 								}
 								return err
 							}
-							c := pubsub.Consumer{Queue: queue, Concurrency: concurrency, Handler: pubsub.Batch(10, batchWait, charge)}
+							c := pubsub.Consumer{Queue: queue, Concurrency: concurrency, Handler: pubsub.InBatches(10, batchWait, charge)}
 							c.Logger = slog.New(slog.DiscardHandler)
 							c.Hooks.LeaseLost = func(_ memsqs.Message, err error) { t.Errorf("lease lost: %v", err) }
 							s.fail(1, "ReceiveMessage", memsqstest.Duplicate)
