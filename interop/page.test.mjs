@@ -230,6 +230,28 @@ test("people make a message visible, and delete it", async () => {
   assert.equal((await stats("by-hand")).Messages, 0);
 });
 
+test("going back to a list that has shifted selects no other message", async () => {
+  const QueueUrl = await create("shifting");
+  const send = (MessageBody) => sqs.sendMessage({ QueueUrl, MessageBody });
+  for (const body of ["first", "junk", "precious"]) await send(body);
+  for (const box of [rows().nth(1).getByRole("checkbox"), page.getByLabel("Select this page")]) {
+    await open("shifting");
+    await box.check();
+    await rows().first().locator(".body a").click();
+    await page.locator("#history").waitFor();
+    const { Messages } = await sqs.receiveMessage({ QueueUrl });
+    await sqs.deleteMessage({ QueueUrl, ReceiptHandle: Messages[0].ReceiptHandle });
+    const { MessageId } = await send("new");
+    await page.goBack();
+    await page.getByLabel(`Select ${MessageId}`).waitFor();
+    await menu("Delete selected…");
+    assert.equal(await page.getByRole("checkbox", { checked: true }).count(), 0);
+    await click("Delete the selected messages");
+    await sees("no message is selected");
+  }
+  await sqs.purgeQueue({ QueueUrl });
+});
+
 test("the keyboard is enough", async () => {
   const QueueUrl = await create("keyboard");
   for (const MessageBody of ["apple", "pear"]) await sqs.sendMessage({ QueueUrl, MessageBody });

@@ -6,10 +6,13 @@ import (
 	"net/url"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/memsqs/memsqs"
+	"github.com/memsqs/memsqs/memsqstest"
 )
 
 func TestRetryAndDelete(t *testing.T) {
@@ -44,6 +47,57 @@ func TestRetryAndDelete(t *testing.T) {
 		require.Equal(t, fmt.Sprintf("<%d>", 2*i), m.Body)
 		require.Equal(t, []string{"kind"}, slices.Collect(maps.Keys(m.Attributes)))
 	}
+}
+
+// blockedGroups returns a FIFO queue in which a failed job blocks each group, and the ids of all
+// its messages. A receive waits for the next message. Call blockedGroups in a bubble.
+func blockedGroups(t *testing.T, groups, size int) (q *memsqstest.Queue, ids []string) {
+	t.Helper()
+	q = memsqstest.NewFIFOQueue(t, memsqs.Config{Name: "q.fifo", ContentBasedDeduplication: true})
+	for i := range groups * size {
+		ids = append(ids, send(t, q, memsqs.SendInput{Body: fmt.Sprint(i), GroupID: fmt.Sprint(i % groups)}))
+	}
+	for range groups {
+		fail(t, q, receive(t, q), time.Hour, "bad address")
+	}
+	go q.Receive(t.Context(), memsqs.ReceiveInput{WaitTime: new(20 * time.Second)})
+	synctest.Wait()
+	return q, ids
+}
+
+func TestDeletingBlockedGroupsDeliversNoneOfTheirMessages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		action       string
+		groups, size int
+	}{
+		"one group":    {"delete-all", 1, 30},
+		"a selection":  {"delete-selected", 2, 30},
+		"a long group": {"delete-all", 1, chunkSize + 1},
+		"many groups":  {"delete-all", chunkSize + 1, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, ids := blockedGroups(t, tt.groups, tt.size)
+				h := Handler{Queues: []memsqs.AnyQueue{q}}
+				w := serve(h, "queue=q.fifo", url.Values{"action": {tt.action}, "id": ids})
+				require.Contains(t, w.Body.String(), plural(len(ids), "message")+" deleted.")
+				require.Zero(t, q.Stats().Messages)
+				require.EqualValues(t, tt.groups, q.Stats().Received)
+			})
+		})
+	}
+}
+
+func TestGroupStaysBlockedAfterAFailedDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := blockedGroups(t, 1, 30)
+		q.Fail(1, "DeleteMessage", memsqstest.Code("InternalError"))
+		h := Handler{Queues: []memsqs.AnyQueue{q}}
+		form := url.Values{"action": {"delete-all"}}
+		require.Contains(t, read(t, h, "queue=q.fifo", form), "28 messages deleted. That did not work: 2 messages not deleted")
+		require.Contains(t, read(t, h, "queue=q.fifo", form), "2 messages deleted.")
+		require.EqualValues(t, 1, q.Stats().Received)
+	})
 }
 
 // Through awssqs, a Consumer sends a copy, which does not know its source.

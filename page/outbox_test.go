@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/memsqs/memsqs"
 )
 
 // A fakeOutbox has rows for one queue. It ignores its context.
@@ -40,6 +42,15 @@ func TestOutboxes(t *testing.T) {
 		}
 		require.NotContains(t, read(t, h, "name=billing", nil), "shop")
 	})
+}
+
+func TestHeadlineCoversOnlyWhatThePageSees(t *testing.T) {
+	h := Handler{Outboxes: map[string]Outbox{"shop": &fakeOutbox{queue: "mail", waiting: 1}}}
+	require.Contains(t, serve(h, "", nil).Body.String(), "Nothing is stuck in the outbox</h1>")
+	require.Contains(t, serve(h, "name=mail", nil).Body.String(), "Nothing is stuck in the outbox for these queues</h1>")
+	h.Queues = []memsqs.AnyQueue{newQueue(t, memsqs.Config{Name: "mail"})}
+	require.Contains(t, serve(h, "", nil).Body.String(), "Nothing is stuck</h1>")
+	require.Contains(t, serve(h, "name=mail", nil).Body.String(), "Nothing is stuck in these queues</h1>")
 }
 
 func TestOutboxesThatFail(t *testing.T) {
