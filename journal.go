@@ -12,8 +12,8 @@ import (
 type Journal interface {
 	// Write records a change. It is called while the queue is locked, so changes arrive in the
 	// order in which they take effect. Write must be quick, must not call a queue, and must not
-	// keep c. If Write returns an error, the queue closes, and calls to the queue return that
-	// error.
+	// keep c. It must not panic, because the queue would stay locked. If Write returns an error,
+	// the queue closes, and calls to the queue return that error.
 	Write(c *Change) error
 }
 
