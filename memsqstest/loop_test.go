@@ -102,6 +102,48 @@ func TestLoopThatSendsNewBodiesIsSlowed(t *testing.T) {
 	})
 }
 
+// failNext receives up to ten messages in a long poll, and hides each of them for the backoff.
+func failNext(t testing.TB, q *memsqstest.Queue, backoff time.Duration) {
+	msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{MaxMessages: 10, WaitTime: new(20 * time.Second)})
+	require.NoError(t, err)
+	require.NotEmpty(t, msgs)
+	for _, m := range msgs {
+		require.NoError(t, q.ChangeVisibility(t.Context(), m.ReceiptHandle, backoff))
+	}
+}
+
+// Each release has a new receipt handle, so this loop fills the brake's map several times.
+func TestLoopOfReleasesIsSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const span = 12 * time.Hour // so long that the map also fills while the loop is slowed
+		start := time.Now()
+		output := failure(t, func(t testing.TB) {
+			q := memsqstest.NewQueue(t, memsqs.Config{})
+			q.Put("poison")
+			for i := 0; i < 22_000 && time.Since(start) < span; i++ {
+				failNext(t, q, 0)
+			}
+			q.CheckWarnings()
+		})
+		require.GreaterOrEqual(t, time.Since(start), span)
+		require.Contains(t, output, "calls ReceiveMessage in a loop without a pause")
+	})
+}
+
+func TestManyRetriesWithABackoffAreNotSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const attempts = 22_000
+		start := time.Now()
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		q.Put("poison")
+		for range attempts {
+			failNext(t, q, time.Second)
+		}
+		require.Equal(t, (attempts-1)*time.Second, time.Since(start))
+		q.CheckWarnings()
+	})
+}
+
 func TestSlowedLoopIsNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{VisibilityTimeout: new(12 * time.Hour)})
