@@ -203,8 +203,12 @@ func TestHourOfBusyLoop(t *testing.T) {
 }
 
 func publish(ctx context.Context, client *sqs.Client, url string, bodies ...string) error {
+	if publishBug == "loses the second message" {
+		bodies = bodies[:1]
+	}
 	for _, body := range bodies {
-		if _, err := client.SendMessage(ctx, &sqs.SendMessageInput{QueueUrl: &url, MessageBody: &body}); err != nil {
+		_, err := client.SendMessage(ctx, &sqs.SendMessageInput{QueueUrl: &url, MessageBody: &body})
+		if err != nil && publishBug != "ignores errors" {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package suites_test
 import (
 	"context"
 	"errors"
+	"os"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -11,6 +12,9 @@ import (
 )
 
 // This file has the program under test, and its mock.
+
+// bug makes process wrong. TestBackoffFindsBugs sets it for a child process.
+var bug = os.Getenv("PROCESS_BUG")
 
 type sqsAPI interface {
 	ChangeMessageVisibility(context.Context, *sqs.ChangeMessageVisibilityInput, ...func(*sqs.Options)) (*sqs.ChangeMessageVisibilityOutput, error)
@@ -26,7 +30,15 @@ func ship(_ context.Context, body string) error {
 
 // process ships an order. After a failure, it waits ten seconds for each attempt.
 func process(ctx context.Context, client sqsAPI, url string, m types.Message) {
-	if ship(ctx, *m.Body) == nil {
+	switch bug {
+	case "wrong handle":
+		m.ReceiptHandle = m.MessageId
+	case "wrong URL":
+		url += "-old"
+	case "no call":
+		return
+	}
+	if ship(ctx, *m.Body) == nil || bug == "delete" {
 		client.DeleteMessage(ctx, &sqs.DeleteMessageInput{QueueUrl: &url, ReceiptHandle: m.ReceiptHandle})
 		return
 	}
