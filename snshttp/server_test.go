@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/snshttp"
 	"github.com/memsqs/memsqs/sqshttp"
@@ -57,6 +58,19 @@ func TestFailuresOnDemand(t *testing.T) {
 	c.Fail(1, "Publish", memsqstest.LostAnswer)
 	c.refused("LostAnswer", "Publish", message("e")...)
 	assert.Equal(t, []string{"c", "e"}, c.bodies("q"))
+}
+
+func TestInjectedBatchErrorLetsOtherEntriesBePublished(t *testing.T) {
+	c := newTopic(t, "t")
+	c.subscribe("q", "RawMessageDelivery", "true")
+	c.Fail(2, "PublishBatch", &memsqs.BatchError{Failed: map[int]error{1: memsqstest.Code("Throttled")}})
+	r := c.call("PublishBatch", batch(message("a"), message("b"), message("c"))...)
+	assert.Equal(t, "Throttled", r.get("Code"))
+	assert.Equal(t, []string{"a", "c"}, c.bodies("q"))
+
+	r = c.call("PublishBatch", batch(message("b"))...) // the retry has no entry with index 1
+	assert.Empty(t, r.get("Code"))
+	assert.Contains(t, c.bodies("q"), "b")
 }
 
 // Each request gets well-formed XML, a refused one changes nothing, and the store always opens.

@@ -27,6 +27,7 @@ import (
 //   - An error of either AWS SDK, or a failure of package memsqstest, reaches the client as if it
 //     came from SQS, with its code and its message. With memsqstest.NoAnswer, the call waits until
 //     its client disconnects, or until [Server.Reset]. FIFO queues ignore Duplicate and Reorder.
+//   - In a batch operation, a [*memsqs.BatchError] fails only the entries that it lists.
 //   - [Server.Do] returns any other error unchanged. A client on the network gets status 503.
 //   - A nil failure lets n calls, or n batch entries, succeed before the failures that you add
 //     afterwards apply. Use it to fail only the second call, for example.
