@@ -144,6 +144,27 @@ func TestManyRetriesWithABackoffAreNotSlowed(t *testing.T) {
 	})
 }
 
+// The first round's releases fill the brake's map. That round has too few receives for a busy loop,
+// and those after the backoff must not add to them.
+func TestBackoffOfALargeBacklogIsNotSlowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 19_000
+		const backoff = 5 * time.Second
+		q := memsqstest.NewQueue(t, memsqs.Config{})
+		for range messages {
+			q.PutMessage(memsqs.Message{Body: "old", ReceiveCount: 21})
+		}
+		start := time.Now()
+		for range messages + 2_000 {
+			msgs, err := q.Receive(t.Context(), memsqs.ReceiveInput{WaitTime: new(20 * time.Second)})
+			require.NoError(t, err)
+			require.NoError(t, q.ChangeVisibility(t.Context(), msgs[0].ReceiptHandle, backoff))
+		}
+		require.Equal(t, backoff, time.Since(start))
+		q.CheckWarnings()
+	})
+}
+
 func TestSlowedLoopIsNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{VisibilityTimeout: new(12 * time.Hour)})
