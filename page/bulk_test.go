@@ -1,8 +1,10 @@
 package page
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"testing"
@@ -97,6 +99,59 @@ func TestGroupStaysBlockedAfterAFailedDelete(t *testing.T) {
 		require.Contains(t, read(t, h, "queue=q.fifo", form), "28 messages deleted. That did not work: 2 messages not deleted")
 		require.Contains(t, read(t, h, "queue=q.fifo", form), "2 messages deleted.")
 		require.EqualValues(t, 1, q.Stats().Received)
+	})
+}
+
+func TestDeletingADelayedGroupDeliversNoneOfItsMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := memsqstest.NewFIFOQueue(t, memsqs.Config{Name: "q.fifo", Delay: time.Minute})
+		send(t, q, memsqs.SendInput{Body: "delayed", GroupID: "g", DeduplicationID: "delayed"})
+		// Dead letters skip the Delay, so only the delayed message holds them back.
+		source := memsqstest.NewFIFOQueue(t, memsqs.Config{ContentBasedDeduplication: true})
+		for i := range chunkSize {
+			deadLetter(t, source, q, fmt.Sprint(i), "timeout")
+		}
+		go q.Receive(t.Context(), memsqs.ReceiveInput{WaitTime: new(20 * time.Second)})
+		synctest.Wait()
+		require.Equal(t, 1, q.Stats().Delayed)
+
+		read(t, Handler{Queues: []memsqs.AnyQueue{q}}, "queue=q.fifo", url.Values{"action": {"delete-all"}})
+		require.Zero(t, q.Stats().Messages)
+		require.Zero(t, q.Stats().Received)
+	})
+}
+
+// An interrupting queue cancels the request at its first delete, but still performs each delete.
+type interrupting struct {
+	*memsqstest.Queue
+	cancel context.CancelFunc
+}
+
+func (q interrupting) DeleteBatch(ctx context.Context, receiptHandles []string) error {
+	q.cancel()
+	return q.Queue.DeleteBatch(context.WithoutCancel(ctx), receiptHandles)
+}
+
+func TestGroupStaysBlockedAfterAnInterruptedDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, _ := blockedGroups(t, 1, chunkSize+1)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		h := Handler{Queues: []memsqs.AnyQueue{interrupting{q, cancel}}}
+		withContext := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.ServeHTTP(w, r.WithContext(ctx)) })
+		serve(withContext, "queue=q.fifo", url.Values{"action": {"delete-all"}})
+		require.Equal(t, 2, q.Stats().Messages, "the failed job, and the message after the first chunk")
+		require.EqualValues(t, 1, q.Stats().Received)
+	})
+}
+
+func TestRetryOfAFailedFIFOJobDeliversIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, ids := blockedGroups(t, 1, 2)
+		h := Handler{Queues: []memsqs.AnyQueue{q}}
+		require.Contains(t, read(t, h, "queue=q.fifo&message="+ids[0], url.Values{"action": {"retry"}}), "1 message retried.")
+		require.Equal(t, 2, q.Stats().Messages)
+		require.Equal(t, 2, q.Count(ids[0], memsqs.EventReceived))
 	})
 }
 
