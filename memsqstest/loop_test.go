@@ -144,8 +144,8 @@ func TestManyRetriesWithABackoffAreNotSlowed(t *testing.T) {
 	})
 }
 
-// The first round's releases fill the brake's map. That round has too few receives for a busy loop,
-// and those after the backoff must not add to them.
+// The first round fills the brake's map, but has too few receives for a busy loop. The receives
+// after the backoff must not add to that count.
 func TestBackoffOfALargeBacklogIsNotSlowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 19_000
