@@ -31,10 +31,11 @@ const (
 // DeadLetterQueue of a pubsub.Consumer, the error is [memsqs.ErrInvalidParameterValue]. To fix
 // that, name q in the source queue's redrive policy.
 //
-// If target is nil, each message goes back to its source queue, but it is better to name a target.
-// A pubsub.Consumer sends its dead letters as copies. SQS does not know the source of a copy, and
-// stops at the first one. Redrive then moves the remaining messages itself, one at a time, which is
-// slower. Redrive fails if a copy lacks the attribute [pubsub.DeadLetterSource].
+// If target is nil, each message goes back to its source queue. You need that if several queues
+// share q; otherwise naming the target is faster. A pubsub.Consumer sends its dead letters as
+// copies. SQS does not know the source of a copy, and stops at the first one. Redrive then moves
+// the remaining messages itself, one at a time. It fails if a copy lacks the attribute
+// [pubsub.DeadLetterSource].
 //
 // If SQS throttles a call or a reply is lost, Redrive retries the call for up to two minutes.
 //

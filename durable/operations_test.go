@@ -386,6 +386,27 @@ func TestRecipeBackupAndRestore(t *testing.T) {
 	}
 }
 
+// The file is missing if its volume is not mounted, for example.
+func TestRecipeBackupWithoutAStoreKeepsTheLastBackup(t *testing.T) {
+	for _, heading := range backupHeadings {
+		t.Run(heading, func(t *testing.T) {
+			path := newPath(t)
+			s, q := openOrders(t, path, Options{})
+			send(t, q, "a")
+			recipe(t, path, heading, 0)
+			require.NoError(t, s.Close())
+			require.NoError(t, os.Remove(path))
+
+			_, section, _ := strings.Cut(manual(t), "## "+heading+"\n")
+			script := "set +e\n" + codeBlocks(section, "sh")[0] + "echo status $?"
+			for range 2 { // the first run can leave an empty file behind
+				require.Contains(t, shell(t, path, script), "status 1")
+				require.Equal(t, "a\n", shell(t, path, "sqlite3 backup.db 'SELECT body FROM backlog'"))
+			}
+		})
+	}
+}
+
 // restoreScript returns the shell commands for a restore. They read backup.db, and write queues.db.
 func restoreScript(t *testing.T) string {
 	_, section, _ := strings.Cut(manual(t), "## Restore\n")

@@ -13,7 +13,7 @@ const (
 	configExample = `A file for -config looks like this (memsqs -h has more):
     {
       "orders": { "VisibilityTimeout": 60 },
-      "jobs.fifo": { "ContentBasedDeduplication": true }
+      "jobs.fifo": {}
     }`
 	keysExample = `A file for -verify looks like this:
     { "KEY ID": "SECRET" }`

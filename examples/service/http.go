@@ -45,7 +45,7 @@ func (s *service) handler() http.Handler {
 		return fmt.Sprintf("%d waiting, %d in flight, %d failed", j.Visible, j.InFlight, f.Messages), errors.Join(err1, err2)
 	})
 	handle("POST /retry", func(r *http.Request) (string, error) {
-		moved, err := redrive(r.Context(), s.failed, s.jobs)
+		moved, err := redrive(r.Context(), s.failed)
 		return fmt.Sprintf("%d moved back", moved), err
 	})
 	handle("POST /orders", func(r *http.Request) (string, error) {

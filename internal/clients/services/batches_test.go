@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -27,7 +28,11 @@ type table struct {
 	statements int
 }
 
-func (tb *table) insert(ctx context.Context, rows []string) error {
+func (tb *table) insert(ctx context.Context, msgs []memsqs.Message) error {
+	var rows []string
+	for _, m := range msgs {
+		rows = append(rows, m.Body)
+	}
 	err := tb.check(ctx, rows)
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -54,10 +59,10 @@ func TestRowsAreInsertedInBatches(t *testing.T) {
 		events.Put(slices.Repeat([]string{"click"}, 250)...)
 		var mu sync.Mutex
 		var sizes []int
-		c := newBatchConsumer(events, func(_ context.Context, rows []string) error {
+		c := newBatchConsumer(events, func(_ context.Context, msgs []memsqs.Message) error {
 			mu.Lock()
 			defer mu.Unlock()
-			sizes = append(sizes, len(rows))
+			sizes = append(sizes, len(msgs))
 			return nil
 		})
 		require.NoError(t, c.Drain(t.Context()))
@@ -81,6 +86,50 @@ func TestOnlyBadRowsBecomeDeadLetters(t *testing.T) {
 		assert.Equal(t, 3, dead.Stats().Messages)
 		assert.EqualValues(t, 297+3*5, events.Stats().Received, "a good row needs only one attempt")
 	})
+}
+
+// The filter works in place, so it moves each later row to another index.
+func TestFilterInInsertLosesNoRow(t *testing.T) {
+	isSkipped := func(row string) bool { return strings.HasSuffix(row, "0") }
+	for name, tt := range map[string]struct {
+		bad      []string
+		outage   time.Duration
+		received int
+	}{
+		"a bad row": {bad: []string{"17"}, received: 99 + 5},
+		"an outage": {outage: 10 * time.Second, received: 10 + 90*2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memsqstest.Test(t, func(t *testing.T) {
+				events, dead := inMemory(t)
+				rows := putRows(t, events, 100)
+				isBad := func(row string) bool { return slices.Contains(tt.bad, row) }
+				start := time.Now()
+				tb := &table{check: func(_ context.Context, rows []string) error {
+					if time.Since(start) < tt.outage || slices.ContainsFunc(rows, isBad) {
+						return errDown
+					}
+					return nil
+				}}
+				c := newBatchConsumer(events, func(ctx context.Context, msgs []memsqs.Message) error {
+					msgs = slices.DeleteFunc(msgs, func(m memsqs.Message) bool { return isSkipped(m.Body) })
+					if len(msgs) == 0 {
+						return nil
+					}
+					return tb.insert(ctx, msgs)
+				})
+				require.NoError(t, c.Drain(t.Context()))
+
+				var deadRows []string
+				for _, m := range dead.Peek(100) {
+					deadRows = append(deadRows, m.Body)
+				}
+				assert.Equal(t, tt.bad, deadRows)
+				assert.ElementsMatch(t, slices.DeleteFunc(rows, isSkipped), append(tb.rows, deadRows...))
+				assert.EqualValues(t, tt.received, events.Stats().Received)
+			})
+		})
+	}
 }
 
 func TestBatchWhoseRowsAllSucceedAloneIsDone(t *testing.T) {
@@ -154,7 +203,7 @@ func TestEachInterruptedRowWaitsForABatchOfItsOwn(t *testing.T) {
 		store, _ = afterCrash(t, store)
 
 		start := time.Now()
-		c := newBatchConsumer(standard(t, store).jobs, func(context.Context, []string) error { return nil })
+		c := newBatchConsumer(standard(t, store).jobs, func(context.Context, []memsqs.Message) error { return nil })
 		require.NoError(t, c.Drain(t.Context()))
 		assert.Equal(t, 100*time.Second, time.Since(start).Truncate(time.Second))
 	})

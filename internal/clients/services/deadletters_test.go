@@ -13,6 +13,7 @@ import (
 	"github.com/memsqs/memsqs"
 	"github.com/memsqs/memsqs/awssqs"
 	"github.com/memsqs/memsqs/awssqs/awssqstest"
+	"github.com/memsqs/memsqs/durable"
 	"github.com/memsqs/memsqs/memsqstest"
 	"github.com/memsqs/memsqs/pubsub"
 )
@@ -178,10 +179,38 @@ func TestRedriveDoesNotRenewTheDeadlineOfASnooze(t *testing.T) {
 		require.NoError(t, c.Drain(t.Context()))
 		before := jobs.Stats().Received
 
-		require.NoError(t, redriveAll(t.Context(), jobs, dead))
+		require.NoError(t, redriveAll(t.Context(), dead))
 		require.NoError(t, c.Drain(t.Context()))
 		assert.Equal(t, before+1, jobs.Stats().Received)
 		assert.Equal(t, 1, dead.Stats().Messages)
+	})
+}
+
+func TestRedriveReturnsEachJobToItsOwnQueue(t *testing.T) {
+	t.Chdir(t.TempDir())
+	memsqstest.Test(t, func(t *testing.T) {
+		open := func(store *durable.Store) (sources []*memsqs.Queue, dead *memsqs.Queue) {
+			jobs, dead, err := openQueues(store.Queue)
+			require.NoError(t, err)
+			reports, err := store.Queue(memsqs.Config{Name: "reports", DeadLetterQueue: dead, MaxReceiveCount: 5})
+			require.NoError(t, err)
+			return []*memsqs.Queue{jobs, reports}, dead
+		}
+		store := openStore(t)
+		sources, _ := open(store)
+		for _, q := range sources {
+			require.NoError(t, mailJob.Send(t.Context(), q, Mail{To: q.Config().Name})) // not an address
+			require.NoError(t, newConsumer(q).Drain(t.Context()))
+		}
+
+		store, _ = afterCrash(t, store)
+		sources, dead := open(store)
+		require.Equal(t, 2, dead.Stats().Messages)
+		require.NoError(t, redriveAll(t.Context(), dead))
+		for _, q := range sources {
+			require.Equal(t, 1, q.Stats().Messages)
+			assert.Contains(t, q.Peek(1)[0].Body, q.Config().Name)
+		}
 	})
 }
 

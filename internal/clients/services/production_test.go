@@ -51,12 +51,14 @@ func buildExtendedExample(t *testing.T) string {
 }
 
 // buildExampleWithRecipes builds the example with the job, the outbox and the rate-limited queue of
-// its README, and with three recipes. testdata/recipes.go has the code that readers write themselves.
+// its README, and with four recipes. testdata/recipes.go has the code that readers write themselves.
 func buildExampleWithRecipes(t *testing.T) string {
 	declarations := codeBlock(t, exampleReadme, "type Order") +
 		codeBlock(t, "recipes.md", "type Export") +
 		codeBlock(t, "recipes.md", "func waitWhenThrottled") +
+		codeBlock(t, "recipes.md", "func newBatchConsumer") +
 		codeBlock(t, "outbox.md", "const bonusJob")
+	const events = `{name: "events", consumer: pubsub.Consumer{Concurrency: 200, Backoff: pubsub.Exponential(time.Minute, time.Hour)}},`
 	setUp := codeBlock(t, "outbox.md", "db, err") +
 		codeBlock(t, "outbox.md", "box, err") +
 		codeBlock(t, exampleReadme, "   var telemetry")
@@ -66,14 +68,15 @@ func buildExampleWithRecipes(t *testing.T) string {
 	})
 	return buildExample(t, map[string]map[string]string{
 		"jobs.go": {
-			"import (":        `import ("database/sql"; "errors"; "github.com/memsqs/memsqs/outbox"`,
+			"import (":        `import ("database/sql"; "errors"; "slices"; "github.com/memsqs/memsqs/outbox"`,
 			"// mailJob ties": declarations + "//",
 
-			itsList:   itsList + `{name: "exports"}, {name: "bonuses"},` + codeBlock(t, exampleReadme, `{name: "newsletter"`),
+			itsList:   itsList + events + `{name: "exports"}, {name: "bonuses"},` + codeBlock(t, exampleReadme, `{name: "newsletter"`),
 			itsRoutes: itsRoutes + codeBlock(t, exampleReadme, "shipRoute"),
 			itsHandlers: `func setHandlers(queues queueList, box *outbox.Box) {
 				queues.handle("exports", pubsub.ByKind(exportRoute(queues.sender("exports"), download)))
 				queues.handle("bonuses", pubsub.ByKind(bonusRoute(box)))
+				queues.handle("events", newBatchConsumer(nil, insertEvents).Handler)
 				newsletter := queues.handle("newsletter", pubsub.ByKind(mailJob.Route(sendThrottled)))
 				waitWhenThrottled(newsletter, isThrottled)`,
 		},
@@ -175,6 +178,7 @@ func TestRecipesRunInTheExampleAndKeepItsMetrics(t *testing.T) {
 			"jobs":       2, // the order and its mail
 			"exports":    1,
 			"newsletter": 1,
+			"events":     3,
 			"bonuses":    3, // one through the outbox, and one with its duplicate
 		} {
 			for _, name := range []string{"messaging_process_duration_seconds_count", "memsqs_queue_deleted_total"} {
@@ -188,4 +192,5 @@ func TestRecipesRunInTheExampleAndKeepItsMetrics(t *testing.T) {
 	}, time.Minute, 10*time.Millisecond)
 	require.Equal(t, "2", get(t, public+"/calls"))
 	require.Equal(t, "2", get(t, public+"/points"))
+	require.Equal(t, "3", get(t, public+"/rows"))
 }

@@ -166,7 +166,7 @@ func TestRedriveEndsAlthoughTheJobsFailAgain(t *testing.T) {
 			require.NoError(t, mailJob.Send(t.Context(), jobs, Mail{To: "nobody"}))
 		}
 		time.Sleep(time.Minute)
-		require.NoError(t, redriveAll(t.Context(), jobs, dead))
+		require.NoError(t, redriveAll(t.Context(), dead))
 		time.Sleep(time.Minute)
 		assert.EqualValues(t, 200, dead.Stats().Redriven)
 		assert.Equal(t, 200, dead.Stats().Messages)

@@ -66,7 +66,7 @@ func TestDeadLettersArePrintedWithTheirReasons(t *testing.T) {
 		var printed strings.Builder
 		log.SetOutput(&printed)
 		defer log.SetOutput(io.Discard)
-		require.NoError(t, redriveAll(t.Context(), jobs, dead))
+		require.NoError(t, redriveAll(t.Context(), dead))
 		assert.Regexp(t, `ann@example.com.*: the program ended while a receiver had the message`, printed.String())
 		assert.Regexp(t, `nobody.*is not an address`, printed.String())
 	})

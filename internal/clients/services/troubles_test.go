@@ -226,10 +226,10 @@ func TestConsumersEndureTroubles(t *testing.T) {
 		},
 		"newBatchConsumer": func(t *testing.T, store *durable.Store, s *mailServer) program {
 			p := standard(t, store)
-			p.run = newBatchConsumer(p.jobs, func(ctx context.Context, rows []string) error {
+			p.run = newBatchConsumer(p.jobs, func(ctx context.Context, msgs []memsqs.Message) error {
 				var errs []error
-				for _, row := range rows {
-					errs = append(errs, s.route().Handler(ctx, memsqs.Message{Body: row}))
+				for _, m := range msgs {
+					errs = append(errs, s.route().Handler(ctx, memsqs.Message{Body: m.Body}))
 				}
 				return errors.Join(errs...)
 			}).Run

@@ -33,6 +33,13 @@ func sendThrottled(context.Context, memsqs.Message, Mail) error {
 
 func isThrottled(err error) bool { return errors.Is(err, errThrottled) }
 
+var insertedRows atomic.Int64
+
+func insertEvents(_ context.Context, msgs []memsqs.Message) error {
+	insertedRows.Add(int64(len(msgs)))
+	return nil
+}
+
 func addRoutes(mux *http.ServeMux, queues queueList, db *sql.DB, box *outbox.Box) {
 	mux.HandleFunc("/send", func(w http.ResponseWriter, r *http.Request) {
 		if err := sendJobs(r.Context(), queues, db, box); err != nil {
@@ -40,6 +47,7 @@ func addRoutes(mux *http.ServeMux, queues queueList, db *sql.DB, box *outbox.Box
 		}
 	})
 	mux.HandleFunc("/calls", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, calls.Load()) })
+	mux.HandleFunc("/rows", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, insertedRows.Load()) })
 	mux.HandleFunc("/points", func(w http.ResponseWriter, r *http.Request) {
 		var points int
 		if err := db.QueryRow(`SELECT points FROM users`).Scan(&points); err != nil {
@@ -62,6 +70,9 @@ func sendJobs(ctx context.Context, queues queueList, db *sql.DB, box *outbox.Box
 	}
 	bonus.Attributes[outbox.IDAttribute] = memsqs.Attribute{DataType: "String", StringValue: "17"}
 	if _, err := queues.sender("bonuses").SendBatch(ctx, []memsqs.SendInput{bonus, bonus}); err != nil {
+		return err
+	}
+	if _, err := queues.sender("events").SendBatch(ctx, []memsqs.SendInput{{Body: "a"}, {Body: "b"}, {Body: "c"}}); err != nil {
 		return err
 	}
 	return errors.Join(
