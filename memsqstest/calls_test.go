@@ -108,6 +108,19 @@ func TestCallsOfRequests(t *testing.T) {
 	}
 }
 
+// A server records no requests until the process has had a test queue, so this test needs a process
+// of its own.
+func TestCallsListTheCreationOfTheFirstQueue(t *testing.T) {
+	type CreateQueueInput struct{ QueueName string }
+	inProcess(t, true, func() {
+		e, call := startEndpoint(t, memsqstest.ServeOptions{})
+		for _, name := range []string{"first", "second"} {
+			call("CreateQueue&QueueName=" + name)
+			require.Equal(t, []*CreateQueueInput{{QueueName: name}}, memsqstest.Inputs[CreateQueueInput](e.Queue(name)))
+		}
+	})
+}
+
 func TestEntryWithAnEmptyBodyIsAMissingParameter(t *testing.T) {
 	q := memsqstest.NewQueue(t, memsqs.Config{})
 	call := requestsTo(t, memsqstest.HTTPClient(t, q), "http://localhost/queue")

@@ -33,7 +33,7 @@ type call struct {
 	body      []byte
 	release   func() // releases the bytes that the call has taken from a budget; see hold
 
-	namesQueue bool // the input names an existing queue; set only if a test watches any queue
+	namesQueue bool // the input names an existing queue; it may stay unset if no test watches a queue
 }
 
 // operations maps the name of each SQS operation to its handler. A handler reads its input with the
