@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -216,6 +217,36 @@ func TestResetKeepsTheLastPollFromTheNextQueue(t *testing.T) {
 		taken += strings.Count(string(answer), "of the next test")
 	}
 	require.Less(t, taken, rounds/2)
+}
+
+// resetPause is how long Reset lets the server read late polls.
+const resetPause = 5 * time.Millisecond
+
+// A slow machine can only make Reset take longer. That could hide a missing pause, so the test has
+// several rounds.
+func TestResetPausesEvenIfNoPollHasArrived(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+	for range 10 {
+		e.NewQueue(memsqs.Config{})
+		start := time.Now()
+		e.Reset(t)
+		require.GreaterOrEqual(t, time.Since(start), resetPause)
+	}
+}
+
+func TestResetInABubblePausesOnlyAfterAReceive(t *testing.T) {
+	e, _ := startEndpoint(t, memsqstest.ServeOptions{LikeContainer: true})
+	requirePause := func(want time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			e.Reset(t)
+			require.Equal(t, want, time.Since(start))
+		})
+	}
+	e.NewQueue(memsqs.Config{}).Put("a")
+	requirePause(0)
+	receive(t, e.NewQueue(memsqs.Config{}))
+	requirePause(resetPause)
 }
 
 func TestNameInUse(t *testing.T) {
