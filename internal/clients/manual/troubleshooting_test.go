@@ -31,6 +31,10 @@ var foreignQuotes = []string{
 	"context deadline exceeded",                    // context
 	"context canceled",                             // context
 	"no such table",                                // SQLite
+
+	// The Go runtime prints these.
+	"close of synctest channel from outside bubble",
+	"receive on synctest channel",
 }
 
 func TestTroubleshootingQuotesRealLines(t *testing.T) {
