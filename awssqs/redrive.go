@@ -35,7 +35,8 @@ const (
 // share q; otherwise naming the target is faster. A pubsub.Consumer sends its dead letters as
 // copies. SQS does not know the source of a copy, and stops at the first one. Redrive then moves
 // the remaining messages itself, one at a time. It fails if a copy lacks the attribute
-// [pubsub.DeadLetterSource].
+// [pubsub.DeadLetterSource]. A job that fails again meanwhile can be moved and counted again in
+// place of another job, so check afterwards what is left in q.
 //
 // If SQS throttles a call or a reply is lost, Redrive retries the call for up to two minutes.
 //

@@ -3,6 +3,11 @@
 package consumers_test
 
 import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/aws/aws-sdk-go/aws"
@@ -16,12 +21,30 @@ import (
 )
 
 func newClientV1(t testing.TB, q *memsqstest.Queue) *sqs.SQS {
-	return sqs.New(session.Must(session.NewSession()), &aws.Config{
+	// With AWS_CA_BUNDLE, NewSession changes its HTTP client, so parallel tests must not share one.
+	sess := session.Must(session.NewSession(&aws.Config{HTTPClient: new(http.Client)}))
+	return sqs.New(sess, &aws.Config{
 		HTTPClient:  memsqstest.HTTPClient(t, q),
 		Region:      aws.String("us-east-1"),
 		Credentials: credentials.AnonymousCredentials,
 		MaxRetries:  aws.Int(0), // retries would hide failures
 	})
+}
+
+// A write to http.DefaultClient would be a data race between parallel tests.
+func TestV1WithACABundleLeavesTheDefaultClientAlone(t *testing.T) {
+	server := httptest.NewTLSServer(nil) // only for its certificate
+	server.Close()
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	bundle := filepath.Join(t.TempDir(), "bundle.pem")
+	require.NoError(t, os.WriteFile(bundle, certificate, 0o600))
+	t.Setenv("AWS_CA_BUNDLE", bundle)
+
+	q := memsqstest.NewQueue(t, memsqs.Config{})
+	_, err := newClientV1(t, q).SendMessage(&sqs.SendMessageInput{QueueUrl: new("queue"), MessageBody: new("a")})
+	require.NoError(t, err)
+	require.Equal(t, 1, q.Stats().Messages)
+	require.Nil(t, http.DefaultClient.Transport)
 }
 
 func TestV1InPlaceOfAMock(t *testing.T) {
