@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/gofrs/flock v0.13.2
-	github.com/memsqs/memsqs v0.0.0-20261230104739-6d42aa6d249c
+	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
 	github.com/stretchr/testify v1.12.1
 	golang.org/x/sys v0.49.0
 	modernc.org/libc v1.80.1
