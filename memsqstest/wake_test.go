@@ -68,6 +68,32 @@ func TestNotesOfOtherTestsLeaveAWaitingBubbleAlone(t *testing.T) {
 	})
 }
 
+func TestWaitsOfOtherTestsLeaveAWaitingBubbleAlone(t *testing.T) {
+	inProcess(t, true, func() {
+		// The queue has the endpoint's clock, so it works both inside and outside a bubble.
+		e, _ := startEndpoint(t, memsqstest.ServeOptions{})
+		q := memsqstest.Watch(t, e.NewQueue(memsqs.Config{}))
+		// These channels belong to no bubble, so the bubble's clock stops while it waits for them.
+		waiting := make(chan struct{})
+		returned := make(chan struct{})
+		go func() {
+			defer close(returned)
+			<-waiting
+			q.WaitEmpty(time.Hour)
+		}()
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			time.AfterFunc(time.Second, func() {
+				close(waiting)
+				<-returned
+				q.Put("a")
+			})
+			q.Wait(time.Hour, "a", memsqs.EventSent)
+			require.Equal(t, time.Second, time.Since(start))
+		})
+	})
+}
+
 func TestEventWakesAWaitAfterAnotherWaitHasReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := memsqstest.NewQueue(t, memsqs.Config{})
