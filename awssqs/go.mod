@@ -7,7 +7,7 @@ require (
 	github.com/aws/aws-sdk-go-v2 v1.30.3
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.34.3
 	github.com/aws/smithy-go v1.20.3
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/stretchr/testify v1.10.0
 )
 

@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.1
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/riverqueue/river/riverdriver v0.51.2
 	github.com/riverqueue/river/riverdriver/riverpgxv5 v0.51.2
 	github.com/stretchr/testify v1.12.1
@@ -45,8 +45,8 @@ require (
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/lithammer/shortuuid/v3 v3.0.7 // indirect
 	github.com/mattn/go-isatty v0.0.24 // indirect
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/outbox v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/outbox v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/nats-io/nats-server/v2 v2.15.3
 	github.com/nats-io/nats.go v1.56.0
 	github.com/ncruces/go-strftime v1.1.0 // indirect

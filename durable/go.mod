@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/gofrs/flock v0.13.2
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/stretchr/testify v1.12.1
 	golang.org/x/sys v0.49.0
 	modernc.org/libc v1.80.1

@@ -3,7 +3,7 @@ module github.com/memsqs/memsqs/otelmemsqs
 go 1.26.0
 
 require (
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/contrib/propagators/aws v1.48.0

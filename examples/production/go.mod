@@ -3,9 +3,9 @@ module github.com/memsqs/memsqs/examples/production
 go 1.26.0
 
 require (
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/otelmemsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/otelmemsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.48.0

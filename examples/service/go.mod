@@ -5,9 +5,9 @@ go 1.26.0
 require (
 	github.com/aws/aws-sdk-go-v2/config v1.33.9
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.53.0
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/awssqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/stretchr/testify v1.12.1
 )
 
@@ -39,7 +39,7 @@ require (
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/mattn/go-isatty v0.0.24 // indirect
-	github.com/memsqs/memsqs/outbox v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs/outbox v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/ncruces/go-strftime v1.1.0 // indirect
 	github.com/remyoudompheng/bigfft v0.0.0-20230129092748-24d4a6f8daec // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect

@@ -5,9 +5,9 @@ go 1.26.0
 require (
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.2
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.53.0
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/awssqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/otelmemsqs v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/otelmemsqs v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel/exporters/prometheus v0.70.0
@@ -65,8 +65,8 @@ require (
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/google/btree v1.1.3 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/outbox v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/outbox v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/onsi/ginkgo/v2 v2.34.0
 	github.com/onsi/gomega v1.40.0

@@ -8,10 +8,10 @@ require (
 	github.com/glebarez/sqlite v1.11.0
 	github.com/golang-migrate/migrate/v4 v4.20.1
 	github.com/jackc/pgx/v5 v5.13.0
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/awssqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/outbox v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/outbox v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/pressly/goose/v3 v3.28.0
 	github.com/robfig/cron/v3 v3.0.1
 	github.com/stretchr/testify v1.12.1

@@ -5,9 +5,9 @@ go 1.26.0
 require (
 	github.com/aws/aws-sdk-go-v2 v1.30.3
 	github.com/aws/aws-sdk-go-v2/service/sqs v1.34.3
-	github.com/memsqs/memsqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/awssqs v0.0.0-20261230183335-18e4c654238e
-	github.com/memsqs/memsqs/durable v0.0.0-20261230183335-18e4c654238e
+	github.com/memsqs/memsqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/awssqs v0.0.0-20261230222947-d00aeb0ef7e1
+	github.com/memsqs/memsqs/durable v0.0.0-20261230222947-d00aeb0ef7e1
 	github.com/stretchr/testify v1.12.1
 )
 
